@@ -3,7 +3,7 @@ import { styleText } from "node:util";
 import { Argument, Command, Option } from "commander";
 import { dump } from "js-yaml";
 import { buildStatus } from "../controller/view/status.ts";
-import { PAGE_PORT } from "../controller/view/view.ts";
+import { WEB_UI_PORT } from "../controller/view/view.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { parseIntegerInRange } from "../lib/runtime/flags.ts";
 import { version } from "../lib/runtime/version.ts";
@@ -89,7 +89,7 @@ program
   .action(async ({ output }: OutputOptions) => {
     const { api } = openSession();
     const [cluster, environment, workloads] = await Promise.all([
-      /** `true` allows a cluster in which Berth is not installed yet. */
+      // `true` allows a cluster in which Berth is not installed yet.
       readCluster(api, true),
       readClusterEnvironment(api),
       checkBerthRollouts(api),
@@ -177,7 +177,7 @@ program
   .command("ui")
   .addOption(
     new Option("--port <number>", "Local port to listen on, or 0 for any free port")
-      .default(PAGE_PORT)
+      .default(WEB_UI_PORT)
       .argParser((text) => parseIntegerInRange(text, 0, 65_535)),
   )
   .description("Serve the status page on a local port. The page must be enabled in the controller")

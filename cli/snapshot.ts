@@ -18,7 +18,7 @@ export interface Snapshot extends ClusterView {
 }
 
 /** The nodes as the speakers see them. */
-export function speakerViewOfNodes(snapshot: Snapshot): readonly ClusterNode[] {
+export function listNodesWithSpeakers(snapshot: Snapshot): readonly ClusterNode[] {
   const isExpired = createLeaseExpiryCheck(snapshot);
   const speakers = new Map(snapshot.speakers.map((lease) => [lease.node, lease]));
   return snapshot.nodes.map((node) => {

@@ -57,7 +57,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
   const steps: StartupSteps = {
     preflight: () => controllerPreflight(api, namespace),
     /** Starts the watches and joins the leader election. */
-    join: () => app.start(),
+    startWork: () => app.start(),
     notReady: health.readinessProblem,
     listen: async () => void (await startHealthServer(health)),
   };

@@ -103,12 +103,11 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
-  // `join` starts the watches, and with them the elections. `notReady` returns why this process cannot yet replace the
-  // previous one on this node. The pod's startup probe asks for the progress on the socket named `startupSocket`, and
-  // passes only after the last step.
+  // `notReady` returns why this process cannot yet replace the previous one on this node. The pod's startup probe
+  // reads the progress from `startupSocket`, and passes only after the last step.
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
-    join: () => watches.start(),
+    startWork: () => watches.start(),
     notReady: () => takeOverProblem(instance, heartbeat.lease, speaker.notReady()),
     listen: () => openPorts(options, speaker, api, log),
   };

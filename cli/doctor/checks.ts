@@ -11,8 +11,8 @@ import { formatRange } from "../../lib/address/range.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
-import { PROXY_NOT_READY } from "../explain/holder.ts";
-import { isStatusOverwritten, type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
+import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
+import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 
 export interface Finding {
   /** False for a problem. True for a check that passed or was skipped, and for plain information. */
@@ -177,7 +177,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 /** Reports pools with ranges that no node has an interface for. Addresses in those ranges are never announced. */
 function checkPools(snapshot: Snapshot): readonly Finding[] {
   // The interfaces of all nodes, as their speakers publish them.
-  const nodeInterfaces = speakerViewOfNodes(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
+  const nodeInterfaces = listNodesWithSpeakers(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   return snapshot.context.allocations.allocator.pools.map(({ name, owned, l2, problems }) => {
     // `owned` is the set of all addresses in the pool, and `runs` splits a set into contiguous ranges.
     const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })));
@@ -203,7 +203,7 @@ function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
     // for which the node's kernel replies by itself, even when another node announces them.
     const problems = [
       /** `proxyReady` is false while kube-proxy on the node fails its health check. */
-      ...(nodeInfo.proxyReady ? [] : [PROXY_NOT_READY]),
+      ...(nodeInfo.proxyReady ? [] : [KUBE_PROXY_NOT_READY]),
       ...(isolatedInterfaces.length === 0
         ? []
         : [`no traffic received on ${isolatedInterfaces.join(", ")} (check the cable and the switch port)`]),

@@ -12,7 +12,7 @@ import { serviceKey } from "../../lib/model/service.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { buildChain, type Chain, type Link } from "./chain.ts";
-import { holderLink } from "./holder.ts";
+import { checkHolder } from "./holder.ts";
 import { controllerLink, warningLink } from "./service.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
@@ -31,7 +31,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
       : `See also: kubectl berth explain svc/${serviceKeys[0]}`;
   return buildChain(
     subject,
-    [...links, ...(serviceKeys.length === 0 ? [] : [holderLink(snapshot, owner.vip)])],
+    [...links, ...(serviceKeys.length === 0 ? [] : [checkHolder(snapshot, owner.vip)])],
     defaultConclusion,
   );
 }

@@ -12,12 +12,12 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { addressEndpoints, mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
-import { type Snapshot, speakerViewOfNodes } from "../snapshot.ts";
+import { listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import type { Link } from "./chain.ts";
 
 const MAX_NODES_PER_LINE = 8;
 
-export const PROXY_NOT_READY =
+export const KUBE_PROXY_NOT_READY =
   "kube-proxy is not ready (to check it, run on the node: curl http://127.0.0.1:10256/healthz)";
 
 const CHECK_SPEAKERS = "check the speaker pods: kubectl -n berth-system get pods -o wide";
@@ -34,7 +34,7 @@ const REMEDIES: Partial<Record<ExclusionReason, string>> = {
  * Returns the check of `explain` that says whether the address is announced. A `Link` is one check in the chain that
  * the command prints: `what` is its label and `wayOut` its remedy. The state "open" means a warning.
  */
-export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
+export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const address = vip.address;
   const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
   const { ordered, excluded } = rankNodes(snapshot, vip);
@@ -80,7 +80,7 @@ export function holderLink(snapshot: Snapshot, vip: VirtualIP): Link {
   }
   if (snapshot.speakers.some(({ node, nodeInfo }) => node === currentHolder.node && !nodeInfo.proxyReady)) {
     // Only a warning: the rules that kube-proxy has already written may still carry the traffic.
-    const remedy = `Node ${currentHolder.node}: ${PROXY_NOT_READY}`;
+    const remedy = `Node ${currentHolder.node}: ${KUBE_PROXY_NOT_READY}`;
     return { what: address, state: "open", lines: [remedy, ...lines], wayOut: remedy };
   }
   return { what: address, state: "ok", lines };
@@ -126,5 +126,5 @@ function rankNodes(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof rankCa
   const slices = Map.groupBy(snapshot.slices, (slice) => slice.service);
   const byService = new Map([...slices].map(([key, serviceSlices]) => [key, mergeServiceSlices(serviceSlices)]));
   const endpoints = addressEndpoints(vip, ip.value.family, byService);
-  return rankCandidates({ address: vip.address, ip: ip.value, l2: vip.l2, endpoints }, speakerViewOfNodes(snapshot));
+  return rankCandidates({ address: vip.address, ip: ip.value, l2: vip.l2, endpoints }, listNodesWithSpeakers(snapshot));
 }

@@ -9,13 +9,17 @@ import type { Service } from "../../lib/model/service.ts";
 
 /** Returns one line per pool, in allocation order. Unusable and missing pools come last. */
 export function describePools(context: PlanContext, service: Service): readonly string[] {
-  const { pools } = context.allocations.allocator;
+  const { pools: usablePools } = context.allocations.allocator;
   const requestedPools = requestedPoolsOf(service) ?? [];
-  const active = pools.map(({ name }) => `${name}: ${describeAvailability(context, service, name, requestedPools)}`);
-  const inactive = [...context.pools].filter(([name]) => !pools.some((pool) => pool.name === name));
-  const broken = inactive.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`);
-  const missing = requestedPools.filter((name) => !context.pools.has(name)).map((name) => `${name}: IPPool not found`);
-  return [...active, ...broken, ...missing];
+  const usableLines = usablePools.map(
+    ({ name }) => `${name}: ${describeAvailability(context, service, name, requestedPools)}`,
+  );
+  const unusablePools = [...context.pools].filter(([name]) => !usablePools.some((pool) => pool.name === name));
+  const unusableLines = unusablePools.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`);
+  const missingLines = requestedPools
+    .filter((name) => !context.pools.has(name))
+    .map((name) => `${name}: IPPool not found`);
+  return [...usableLines, ...unusableLines, ...missingLines];
 }
 
 function describeAvailability(

@@ -24,7 +24,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
 import { isStatusOverwritten, type Snapshot } from "../snapshot.ts";
 import { buildChain, type Chain, type Link } from "./chain.ts";
-import { holderLink } from "./holder.ts";
+import { checkHolder } from "./holder.ts";
 import { describePools } from "./pools.ts";
 
 export function explainService(snapshot: Snapshot, service: Service): Chain {
@@ -40,7 +40,7 @@ export function explainService(snapshot: Snapshot, service: Service): Chain {
     ...sharingLinks(snapshot, vips),
     ...(isStatusOverwritten(snapshot, service) ? [statusLink(service)] : []),
     endpointsLink(snapshot, service),
-    ...vips.map((vip) => holderLink(snapshot, vip)),
+    ...vips.map((vip) => checkHolder(snapshot, vip)),
   ];
   return buildChain(subject, links, connectionHint(service));
 }

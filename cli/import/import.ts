@@ -106,7 +106,7 @@ export function importFrom(product: Product, files: readonly SourceFile[]): Impo
     serviceRules,
   );
   const objects = [...pools, ...createPoolsForUnpooled(report, unpooledAddresses, pools)].map((pool) =>
-    /** A pool allows sharing across namespaces if one of its addresses is already shared that way. */
+    // A pool allows sharing across namespaces if one of its addresses is already shared that way.
     buildPoolObject(
       pool,
       sharedAcrossNamespaces.some((ip) => findPoolContaining([pool], ip) !== undefined),

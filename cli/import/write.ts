@@ -12,7 +12,7 @@ const INCOMPLETE_WARNING =
   "IMPORT FAILED. The IPPools are commented out, because applying only some of them would change the address of every Service that they do not cover. Fix these errors, or remove the input that you do not need, and import again:";
 
 export function formatImportYaml(
-  product: string,
+  sourceLoadBalancer: string,
   pools: readonly PoolObject[],
   patches: readonly ServicePatch[],
   notes: readonly Note[],
@@ -21,7 +21,7 @@ export function formatImportYaml(
   const poolSubjects = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
   const generalNotes = notes.filter(({ about: subject }) => !poolSubjects.has(subject));
   const header = [
-    formatComment(`Berth IPPools imported from ${product}.`),
+    formatComment(`Berth IPPools imported from ${sourceLoadBalancer}.`),
     ...(problems.length === 0 ? [] : [formatComment(INCOMPLETE_WARNING)]),
     ...problems.map(({ text }) => formatBullet(text)),
     ...generalNotes.map(({ about: subject, text }) => formatBullet(subject === "" ? text : `${subject}: ${text}`)),

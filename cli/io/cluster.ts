@@ -57,7 +57,7 @@ export async function readCluster(api: KubeApi, allowNotInstalled = false): Prom
   const cacheByObjectKey = <T extends { readonly meta: ObjectMeta }>(objects: readonly T[]) =>
     createCache(objects, ({ meta }) => objectKey(meta.namespace, meta.name));
   // Each speaker publishes its node's interfaces, and the outside hosts that it found, in annotations of its Lease.
-  const networks = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
+  const leaseNetworkAnnotations = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
   const planContext = buildPlanContext({
     services: cacheByObjectKey(parsed.services),
     vips: cacheByObjectKey(parsed.vips),
@@ -70,7 +70,7 @@ export async function readCluster(api: KubeApi, allowNotInstalled = false): Prom
       nodes.flatMap((raw) => parseNodeAddresses(raw) ?? []),
       ({ name }) => name,
     ),
-    leases: createCache(networks, ({ node }) => node),
+    leases: createCache(leaseNetworkAnnotations, ({ node }) => node),
     serviceCidrs: createCache(serviceCidrs, ({ name }) => name),
     clock: systemClock,
   });

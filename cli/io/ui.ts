@@ -3,7 +3,7 @@
  * connection goes to a controller pod that is ready at that moment.
  */
 import { createServer, type Socket } from "node:net";
-import { PAGE_PORT } from "../../controller/view/view.ts";
+import { WEB_UI_PORT } from "../../controller/view/view.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { parseConditions } from "../../lib/model/conditions.ts";
@@ -51,7 +51,7 @@ export async function serveUi(session: Session, port: number, printLine: (line: 
 
 async function forwardToController({ api, forward }: Session, socket: Socket): Promise<void> {
   try {
-    await forward({ namespace: NAMESPACE, name: await findController(api) }, PAGE_PORT, socket);
+    await forward({ namespace: NAMESPACE, name: await findController(api) }, WEB_UI_PORT, socket);
   } catch (thrown) {
     const { message } = BerthError.from(thrown);
     if (thrown instanceof KubeError && thrown.status === 403) {

@@ -135,7 +135,7 @@ export async function renumberPool({ api, sleep }: Session, pool: string, printL
     throw new BerthError("not-found", `IPPool "${pool}" not found. Available: ${names}`);
   }
   const affected = servicesOutsidePool(before, pool);
-  const pinned = affected.filter((service) =>
+  const explicitRequesters = affected.filter((service) =>
     familiesOutsidePool(before, pool, service).some((family) => requestsSpecificAddress(service, family)),
   );
   const familiesToRenumber = (snapshot: Snapshot, service: Service) =>
@@ -164,7 +164,7 @@ export async function renumberPool({ api, sleep }: Session, pool: string, printL
     printLine(
       `${serviceKey(service.meta)}: ${currentAddresses(before, service).join(", ")} → ${currentAddresses(after, service).join(", ")}`,
     );
-  for (const { meta } of pinned)
+  for (const { meta } of explicitRequesters)
     printLine(
       `${serviceKey(meta)} not renumbered: it requests its address explicitly. Change the annotation or field that requests it`,
     );

@@ -53,7 +53,7 @@ export function renderStatus(
       ? [[name, "", "no usable addresses", ranges]]
       : usageByFamily.map((usage, index) => [
           index === 0 ? name : "",
-          /** `share` is the fraction of the addresses that is in use. */
+          // `share` is the fraction of the addresses that is in use.
           formatUsageBar(usage.share),
           formatUsage(usage),
           index === 0 ? ranges : "",

@@ -12,7 +12,7 @@ import { type DesiredCondition, findCondition } from "../../lib/model/conditions
 import type { Condition } from "../../lib/model/meta.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
 import { byteLength, MESSAGE_MAX_BYTES } from "../../lib/model/text.ts";
-import { ASSIGNED_CONDITION, listedIps, publishedIps, withPublished } from "./published.ts";
+import { ASSIGNED_CONDITION, listedIps, prependPublishedIps, publishedIps } from "./published.ts";
 
 /**
  * The list can be long, since the load balancer of k3s writes an address of every node to the status. If the note would
@@ -51,16 +51,16 @@ export function priorIps(service: Service): readonly Ip[] {
  * since.
  */
 export function publishedAndPriorIps(service: Service): readonly Ip[] {
-  return withPublished(service, priorIps(service));
+  return prependPublishedIps(service, priorIps(service));
 }
 
 /**
  * Appends the "(before: …)" note to the condition of a Service that has no address from Berth. `keptEntries` are the
  * prior entries that stay in its status.
  */
-export function withPriorNote(condition: DesiredCondition, remaining: readonly Ingress[]): DesiredCondition {
-  if (remaining.length === 0) return condition;
-  const note = formatNote(remaining.map(ipOrHostname).join(", "));
+export function withPriorNote(condition: DesiredCondition, keptEntries: readonly Ingress[]): DesiredCondition {
+  if (keptEntries.length === 0) return condition;
+  const note = formatNote(keptEntries.map(ipOrHostname).join(", "));
   return {
     ...condition,
     message: `${condition.message}${byteLength(note) > MAX_NOTE_BYTES ? formatNote(MANY) : note}`,

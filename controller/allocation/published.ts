@@ -122,11 +122,11 @@ export function listedIps(ingress: readonly Ingress[]): readonly Ip[] {
 
 /** The published addresses and those in the ingress list. No other Service may be assigned any of them. */
 export function claimedIps(service: Service): readonly Ip[] {
-  return withPublished(service, listedIps(service.ingress));
+  return prependPublishedIps(service, listedIps(service.ingress));
 }
 
 /** The published addresses, followed by those of `others` that are not among them. */
-export function withPublished(service: Service, others: readonly Ip[]): readonly Ip[] {
+export function prependPublishedIps(service: Service, others: readonly Ip[]): readonly Ip[] {
   const published = publishedIps(service);
   return [...published, ...others.filter((ip) => !published.some((publishedIp) => sameIp(publishedIp, ip)))];
 }

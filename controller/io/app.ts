@@ -176,7 +176,7 @@ export class App {
       { services: this.#watches.services.list().length, virtualips: this.#watches.vips.list().length },
       "active",
     );
-    /** Builds the allocation state from the caches and starts reconciling. `end` discards that state. */
+    // Builds the allocation state from the caches and starts reconciling. `end` discards that state.
     this.#controller.begin();
   }
 

@@ -241,7 +241,7 @@ export class ClusterState {
   #rebuildAllocator(): void {
     this.#isAllocatorStale = false;
     const before = vipsWithoutPool(this.allocations);
-    /** Node agents ARP-probe free addresses. Proxy ARP would reply to all, so one unanswered probe rules it out. */
+    // Node agents ARP-probe free addresses. Proxy ARP would reply to all, so one unanswered probe rules it out.
     this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
     const { reserved, unknownSubnets } = this.#reservedSource.read((ip) =>
       isProxyRuledOut(this.allocations, this.pools, ip),

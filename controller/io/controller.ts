@@ -19,7 +19,7 @@ import { beginCreation, endCreation, isClaimedByOtherService } from "../allocati
 import { formatNextAddresses } from "../allocation/next-addresses.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import * as metrics from "../metrics.ts";
-import { speakerProblems } from "../plan/address-warnings.ts";
+import { problemsReportedBySpeakers } from "../plan/address-warnings.ts";
 import { plannedCreations, vipWrites } from "../plan/effects.ts";
 import type { Warning } from "../plan/events.ts";
 import { addressReminders, noSpeakerReminder, serviceReminders, vipReminders } from "../plan/ongoing-warnings.ts";
@@ -198,7 +198,7 @@ export class Controller {
       for (const name of this.#cluster.allocations.vips.keys())
         this.#updateVipReminders(name, this.#cluster.vips.get(name));
     }
-    /** "address:" reminders are about the allocation of an address, and "vip:" reminders about announcing it. */
+    // "address:" reminders are about the allocation of an address, and "vip:" reminders about announcing it.
     this.#reminders.replaceAll("address:", addressReminders(this.#cluster.planContext(), now));
     for (const { key, reminder } of this.#reminders.takeDue(now)) this.#emitReminder(key, reminder);
   }
@@ -206,7 +206,7 @@ export class Controller {
   #updateVipReminders(name: string, vip: VirtualIP | undefined): void {
     const { clock, namespace } = this.#deps;
     const now = clock.monotonicMs();
-    const conditions = vip === undefined ? [] : speakerProblems(vip, this.#cluster.planContext());
+    const conditions = vip === undefined ? [] : problemsReportedBySpeakers(vip, this.#cluster.planContext());
     const reminders =
       vip &&
       (this.#lacksSpeakers
@@ -233,6 +233,7 @@ export class Controller {
     if (!this.#executorDeps.isLeader()) return DONE;
     const colon = key.indexOf(":");
     const name = key.slice(colon + 1);
+    // Known defect: the key "freed" has no colon, so it reaches the default case and retries every pending Service.
     switch (key.slice(0, Math.max(colon, 0))) {
       case "service":
         return this.#reconcileService(name).finally(() => this.#enqueueServices(this.#vipLocks.release(name)));
@@ -279,7 +280,7 @@ export class Controller {
       const users = (allocations.vips.get(name)?.services ?? []).map(serviceKey);
       this.#enqueueServices(users.filter((sharerKey) => sharerKey !== key && this.#pending.requestsAddress(sharerKey)));
     }
-    /** If this Service was retried after a "freed" signal, the next pending Service gets its turn. */
+    // If this Service was retried after a "freed" signal, the next pending Service gets its turn.
     this.#enqueueServices(this.#pending.onReconciled(key, plan.isPending && plan.effects.length === 0));
     if (pendingBefore !== this.#pending.size) metrics.pendingServices.set({}, this.#pending.size);
     if (plan.effects.length === 0) return DONE;

@@ -12,7 +12,7 @@ import { DOCUMENT } from "../view/document.ts";
 import { MoveFinder } from "../view/moves.ts";
 import { buildPageState, MAX_MOVES, type PageState, type TimedMove } from "../view/page-state.ts";
 import { STYLE } from "../view/style.ts";
-import { PAGE_PORT } from "../view/view.ts";
+import { WEB_UI_PORT } from "../view/view.ts";
 import { buildPlanContext } from "./cluster-state.ts";
 import type { Watches } from "./watches.ts";
 
@@ -58,7 +58,7 @@ const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
 /** If the port is unavailable, the error is only logged, so that the controller keeps working. */
 export function startPage(source: PageSource): Page {
-  const { watches, clock, log, port = PAGE_PORT } = source;
+  const { watches, clock, log, port = WEB_UI_PORT } = source;
   const moveFinder = new MoveFinder();
   /**
    * Recent "moves", newest first: an address was allocated, released or taken over by another node. Bounded by

@@ -82,7 +82,7 @@ export class PoolWriter {
     if (warning !== undefined) {
       const { reason, message } = warning;
       const { meta } = entry.pool;
-      /** The events API requires an `action`: what Berth was doing when it found the problem. */
+      // The events API requires an `action`: what Berth was doing when it found the problem.
       this.#deps.warn({ kind: "IPPool", apiVersion: API_VERSION, meta, reason, action: "ReadPool", message });
     }
     return DONE;

@@ -134,12 +134,12 @@ export class VipReconciler {
     const { api, clock } = this.#deps;
     const node = holderOf(vip);
     // Here "released" means that no node holds the address, and "holding" that the holder may still be announcing it.
-    const releaseReason = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
-    if (releaseReason === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    const holderStatus = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
+    if (holderStatus === "holding") return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     if (!this.#deps.isLeader()) return DONE;
     const isDeleting = vip.meta.deletionTimestamp !== undefined;
     const outcome = await this.#requeueOnConflict(isDeleting ? removeVipFinalizer(api, vip) : deleteVip(api, vip.meta));
-    if (outcome.type === "done") this.reportRelease(vip.address, releaseReason, node);
+    if (outcome.type === "done") this.reportRelease(vip.address, holderStatus, node);
     return outcome;
   }
 

@@ -32,10 +32,10 @@ export interface WarningDeps {
 }
 
 export function createWarningSender({ api, clock, log, instance }: WarningDeps): (warning: Warning) => void {
-  let limit = initialEventLimiter;
+  let rateLimiter = initialEventLimiter;
   return (warning) => {
-    const decision = admitEvent(limit, warning, clock.monotonicMs());
-    limit = decision.limit;
+    const decision = admitEvent(rateLimiter, warning, clock.monotonicMs());
+    rateLimiter = decision.limit;
     const { kind, meta, reason, message } = warning;
     log.warn({ kind, namespace: meta.namespace, object: meta.name, reason }, truncateToBytes(message, NOTE_MAX_BYTES));
     if (!decision.admitted) {

@@ -168,8 +168,8 @@ function conditionsAfter(
   return withCondition(service.conditions, stampCondition(service.conditions, desired, stamp)).map(conditionJson);
 }
 
-function ingressJson({ ports = [], ...texts }: Ingress): Json {
-  const nonEmpty = Object.entries(texts).filter(([, text]) => text !== "");
+function ingressJson({ ports = [], ...stringFields }: Ingress): Json {
+  const nonEmpty = Object.entries(stringFields).filter(([, text]) => text !== "");
   const portsJson = ports.map(({ error, ...port }): Json => (error === "" ? port : { ...port, error }));
   return { ...Object.fromEntries(nonEmpty), ...(ports.length === 0 ? {} : { ports: portsJson }) };
 }

@@ -29,10 +29,10 @@ export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice
 
 /** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example as a ClusterIP. */
 export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
-  const use = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
-  if (use === undefined) return outsidePoolWarning(vip, context);
+  const clusterUse = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
+  if (clusterUse === undefined) return outsidePoolWarning(vip, context);
   const remedy = remedyFor(vip, context, `annotate the Service with ${RENUMBER_ANNOTATION}`);
-  return { reason: "ReservedAddressInUse", message: `${vip.address} is ${use}: ${remedy}` };
+  return { reason: "ReservedAddressInUse", message: `${vip.address} is ${clusterUse}: ${remedy}` };
 }
 
 /**
@@ -40,7 +40,7 @@ export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | u
  * for an address that is no longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would
  * not help.
  */
-export function speakerProblems(vip: VirtualIP, context: PlanContext): readonly Condition[] {
+export function problemsReportedBySpeakers(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>
     reason === "NoInterface" && outsidePoolWarning(vip, context) !== undefined;
   return vip.conditions.filter((condition) => isProblemCondition(condition) && !isMisleading(condition));

@@ -104,7 +104,7 @@ export function findCurrentAddress(
   family: Family,
   request: AddressRequest | undefined,
 ): CurrentAddress | undefined {
-  const found = listCandidates(context, service, family, sharingKeyOf(service));
+  const found = listPossibleAddresses(context, service, family, sharingKeyOf(service));
   if (request === undefined) return found[0];
   const satisfying = found.filter((current) => satisfiesRequest(context, service, current, family, request));
   const renumbered =
@@ -121,7 +121,7 @@ function recordsRenumber(service: Service, current: CurrentAddress, renumber: st
  * In the order given at the top of this file. `sharingKey` is undefined if the annotation is invalid, and the
  * VirtualIP's key then applies.
  */
-function listCandidates(
+function listPossibleAddresses(
   context: PlanContext,
   service: Service,
   family: Family,
@@ -139,22 +139,25 @@ function listCandidates(
     return recovered === undefined ? [] : [recovered];
   });
   // Source 3: the addresses that another load balancer wrote to the status.
-  const listed = priorIps(service).filter((ip) => ip.family === family);
-  const isListed = (ip: Ip) => listed.some((listedIp) => sameIp(listedIp, ip));
+  const inheritedIps = priorIps(service).filter((ip) => ip.family === family);
+  const isInherited = (ip: Ip) => inheritedIps.some((inheritedIp) => sameIp(inheritedIp, ip));
   const active = own.filter(
     ({ vip, ip }) =>
       !isDeleting(vip) &&
       !published.some((record) => sameIp(record.ip, ip)) &&
       !belongsToOtherService(context, service, vip, ip, sharingKey),
   );
-  const listedFirst = [...active.filter(({ ip }) => isListed(ip)), ...active.filter(({ ip }) => !isListed(ip))];
-  const fromStatus = listed.flatMap((ip) => {
+  const inheritedFirst = [
+    ...active.filter(({ ip }) => isInherited(ip)),
+    ...active.filter(({ ip }) => !isInherited(ip)),
+  ];
+  const fromStatus = inheritedIps.flatMap((ip) => {
     const found = reclaim(context, service, ip, undefined, sharingKey);
     return found === undefined || fromRecord.some((candidate) => sameIp(candidate.ip, ip)) ? [] : [found];
   });
   return [
     ...fromRecord,
-    ...listedFirst.map((candidate): CurrentAddress => ({ type: "keep", ...candidate })),
+    ...inheritedFirst.map((candidate): CurrentAddress => ({ type: "keep", ...candidate })),
     ...fromStatus,
   ];
 }

@@ -30,7 +30,7 @@ import {
 import { keepFamiliesTogether } from "./keep-together.ts";
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type PlanContext, type Problem } from "./problems.ts";
-import { chooseRequestedLast, findRequestedBySharer } from "./requested.ts";
+import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
 
 /** Returns one decision per family, in the order of `spec.ipFamilies`. */
 export function decideFamilies(
@@ -102,7 +102,7 @@ function allocate(
     if (found !== undefined) result.set(family, found);
   }
   const rest = families.filter((family) => !result.has(family));
-  const choices = chooseRequestedLast(currentContext(), service, rest, request);
+  const choices = chooseFreeAddresses(currentContext(), service, rest, request);
   for (const [family, choice] of choices) result.set(family, { type: "create", ...choice });
   for (const family of rest) {
     if (!choices.has(family))

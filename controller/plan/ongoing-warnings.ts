@@ -79,12 +79,12 @@ export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, 
  */
 export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
   // A split is a sharing key (an annotation that asks Services to share one address) whose Services ended up on several
-  // addresses. `isReported` means that a Service's own reconcile already warns about it.
+  // addresses. `hasNotSharedEvent` means that a Service's own reconcile already warns about it.
   const splits = findSplitKeys(context);
   const reminders = new Map<string, readonly Reminder[]>();
   for (const [name, vip] of context.allocations.vips) {
     const split = splits.get(name);
-    const notShared = split?.isReported === false ? { reason: "NotShared", message: split.message } : undefined;
+    const notShared = split?.hasNotSharedEvent === false ? { reason: "NotShared", message: split.message } : undefined;
     // `addressWarning` applies if the address is no longer in its pool, or if the cluster itself uses it.
     const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
     if (warnings.length > 0)

@@ -31,7 +31,7 @@ import { isInformational, type PoolProblem } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, isInvalid, type PoolEntry } from "../pools/pools.ts";
 import { NODE_PORT_HINT, type ReservedAddress } from "../pools/reserved-addresses.ts";
 import { describeQuarantined } from "../rules/quarantine.ts";
-import { isReleased } from "./vip-release.ts";
+import { isBeingReleased } from "./vip-release.ts";
 
 export const READY_CONDITION = "Ready";
 /** Present while addresses stay in use although the pool was shrunk or is being deleted. */
@@ -65,20 +65,20 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   const status = computePoolStatus(entry, allocations);
   const ready = readyCondition(entry, allocations);
   const isReadyCurrent = isConditionUpToDate(pool.conditions, ready);
-  const extra = [retainedCondition(entry, allocations), quarantinedCondition(entry, allocations)].filter(
+  const optionalConditions = [retainedCondition(entry, allocations), quarantinedCondition(entry, allocations)].filter(
     (condition) => condition !== undefined,
   );
-  const areExtrasCurrent = [RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
-    const desired = extra.find((condition) => condition.type === type);
+  const areOptionalConditionsCurrent = [RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
+    const desired = optionalConditions.find((condition) => condition.type === type);
     const found = findCondition(pool.conditions, type);
     return desired === undefined ? found === undefined : isConditionUpToDate(pool.conditions, desired);
   });
   const lastValidSpec = lastValidSpecToStore(entry);
   const isLastValidSpecCurrent = sortedJson(lastValidSpec) === sortedJson(pool.lastValid?.raw);
-  if (isReadyCurrent && areExtrasCurrent && isLastValidSpecCurrent && sameStatus(status, pool.status))
+  if (isReadyCurrent && areOptionalConditionsCurrent && isLastValidSpecCurrent && sameStatus(status, pool.status))
     return { status, apply: undefined, warning: undefined };
   const stamp = { nowText, observedGeneration: pool.meta.generation };
-  const desiredConditions = [ready, ...extra];
+  const desiredConditions = [ready, ...optionalConditions];
   const conditions = desiredConditions.map((desired) => conditionJson(stampCondition(pool.conditions, desired, stamp)));
   const { name, uid, resourceVersion } = pool.meta;
   // If the spec is invalid and this process knows no earlier valid one, the apply would erase `status.lastValidSpec`.
@@ -189,7 +189,7 @@ function retainedCondition({ pool }: PoolEntry, allocations: Allocations): Desir
   const deleting = deletionTimestamp !== undefined;
   const vips = deleting ? vipsOfPool(allocations, name) : vipsOutsidePool(allocations, name);
   if (vips.length === 0) return undefined;
-  const all = vips.map((vip) => `${vip.address} (${isReleased(vip) ? "being released" : formatServices(vip)})`);
+  const all = vips.map((vip) => `${vip.address} (${isBeingReleased(vip) ? "being released" : formatServices(vip)})`);
   const named = joinWithLimit(all, MAX_ITEMS_PER_MESSAGE);
   const message = `${named}: retained until their Services are deleted or request other addresses`;
   return { type: RETAINED_CONDITION, status: "True", reason: deleting ? "Deleting" : "OutsideSpec", message };

@@ -14,7 +14,7 @@ import type { AddressRequest } from "../rules/requests.ts";
 import { poolRefusal } from "../rules/sharing.ts";
 import { type CurrentAddress, isDeleting } from "./current-address.ts";
 import { explainRequestedIp, type PlanContext } from "./problems.ts";
-import { isReleased } from "./vip-release.ts";
+import { isBeingReleased } from "./vip-release.ts";
 
 /**
  * Returns the previous address, and whether its VirtualIP must be created ("create") or still exists ("join"). Returns
@@ -62,5 +62,5 @@ export function findPreviousAddress(
  */
 function hasNoOtherUser(vip: VirtualIP, key: string): boolean {
   if (isDeleting(vip) || knownForeignMac(vip) !== "") return false;
-  return isReleased(vip) || vip.services.every((entry) => serviceKey(entry) === key);
+  return isBeingReleased(vip) || vip.services.every((entry) => serviceKey(entry) === key);
 }

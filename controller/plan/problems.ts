@@ -21,7 +21,7 @@ import { NODE_PORT_HINT } from "../pools/reserved-addresses.ts";
 import { quotaProblem, type RuleContext, ruleProblem } from "../rules/pool-rules.ts";
 import { parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
-import { isReleased } from "./vip-release.ts";
+import { isBeingReleased } from "./vip-release.ts";
 
 export type NoAddressReason =
   | "BadRequest"
@@ -119,7 +119,8 @@ function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey
         const message = `${formatIp(ip)} is quarantined until ${quarantine.until}: it is in use by a host with MAC ${quarantine.mac}`;
         return { reason: "AddressInUse", message };
       }
-      if (isReleased(owner.vip)) return { reason: "AddressInUse", message: `${formatIp(ip)} is still being released` };
+      if (isBeingReleased(owner.vip))
+        return { reason: "AddressInUse", message: `${formatIp(ip)} is still being released` };
       const refusal = shareRefusal(context, service, sharingKey, owner.vip);
       if (refusal === undefined) return undefined;
       const hint = swapDeadlockHint(context, service, owner.vip);

@@ -15,7 +15,7 @@ import { explainRequestedIp, type PlanContext } from "./problems.ts";
 /**
  * Chooses a free address for each family, avoiding those that other Services request unless the family has no other.
  */
-export function chooseRequestedLast(
+export function chooseFreeAddresses(
   context: PlanContext,
   service: Service,
   families: readonly Family[],
@@ -32,12 +32,12 @@ export function chooseRequestedLast(
   // Try again, and this time allow requested addresses in each family for which no other address was found.
   const v4 = preferred.has(4) ? unrequested : allocator;
   const v6 = preferred.has(6) ? unrequested : allocator;
-  const mixed = {
+  const fallbackAllocator = {
     ...allocator,
     free: { 4: v4.free[4], 6: v6.free[6] },
     poolsWithFree: { 4: v4.poolsWithFree[4], 6: v6.poolsWithFree[6] },
   };
-  return chooseAddresses(mixed, order, families, quotaIn);
+  return chooseAddresses(fallbackAllocator, order, families, quotaIn);
 }
 
 /**

@@ -19,7 +19,7 @@ export interface SplitKey {
    * True if one of the two addresses has a single Service that cannot move to the other. That Service's own reconcile
    * already emits a NotShared event, so no further warning is needed.
    */
-  readonly isReported: boolean;
+  readonly hasNotSharedEvent: boolean;
 }
 
 /**
@@ -58,7 +58,9 @@ function describeSplit(context: PlanContext, sharingKey: string, vip: VirtualIP,
   const remedy = `request the same address in all of these Services with the ${IPS_ANNOTATION} annotation`;
   return {
     message: `Sharing key "${sharingKey}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
-    isReported: [vip, other].some(({ services }, index) => services.length === 1 && obstacles[index] !== undefined),
+    hasNotSharedEvent: [vip, other].some(
+      ({ services }, index) => services.length === 1 && obstacles[index] !== undefined,
+    ),
   };
 }
 

@@ -130,10 +130,10 @@ export function lostAddressWarnings(
   sharingKey: string,
   context: PlanContext,
 ): readonly Effect[] {
-  return publishedAddresses(service).flatMap((record) => {
-    const { ip } = record;
+  return publishedAddresses(service).flatMap((published) => {
+    const { ip } = published;
     const decision = decisions.find((candidate) => candidate.family === ip.family);
-    if (decision === undefined || !isLost(context, service, record, sharingKey)) return [];
+    if (decision === undefined || !isLost(context, service, published, sharingKey)) return [];
     if (decision.type !== "none" && sameIp(decision.ip, ip)) return [];
     const instead = decision.type === "none" ? "no address in its place" : formatIp(decision.ip);
     const message = `${formatIp(ip)} belongs to ${describeOwner(ownerOf(context.allocations, ip))}. This Service now has ${instead}`;

@@ -55,13 +55,13 @@ export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   const { meta, services, quarantine } = vip;
   const hasOldFinalizer = meta.finalizers.includes(VIRTUAL_IP_FINALIZER);
   if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "released" : "stays" };
-  if (isReleased(vip)) return { type: "released" };
+  if (isBeingReleased(vip)) return { type: "released" };
   if (hasOldFinalizer) return { type: "remove-finalizer" };
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
 }
 
 /** Whether no Service has the address any more, so that the VirtualIP is deleted once its holder stops announcing. */
-export function isReleased({ meta, services, quarantine }: VirtualIP): boolean {
+export function isBeingReleased({ meta, services, quarantine }: VirtualIP): boolean {
   return meta.deletionTimestamp !== undefined || (services.length === 0 && quarantine === undefined);
 }
 

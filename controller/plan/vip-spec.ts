@@ -39,8 +39,8 @@ export function buildVipSpec(
   const { name, l2 } = resolvePool(vip, service, context.allocations);
   const index = vip.services.findIndex((other) => serviceKey(other) === serviceKey(entry));
   const services = index < 0 ? [...vip.services, entry] : vip.services.with(index, entry);
-  const common = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey ?? "", vip);
-  const key = services.length === 1 ? (sharingKey ?? vip.sharingKey) : common;
+  const keyIfShared = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey ?? "", vip);
+  const key = services.length === 1 ? (sharingKey ?? vip.sharingKey) : keyIfShared;
   return { address: vip.address, pool: name, services, l2, sharingKey: key, inUseBefore: vip.inUseBefore };
 }
 

@@ -37,11 +37,11 @@ export function clusterRanges(serviceCidrs: readonly ServiceCidr[], nodes: reado
  * them. On a cluster without the ServiceCIDR API, that is all of them.
  */
 export function reservedClusterIps(
-  byService: ReadonlyMap<string, readonly string[]>,
+  clusterIpsByService: ReadonlyMap<string, readonly string[]>,
   { services }: ClusterRanges,
 ): readonly ReservedAddress[] {
-  return [...byService.keys()].sort().flatMap((key) =>
-    (byService.get(key) ?? []).flatMap((text): readonly ReservedAddress[] => {
+  return [...clusterIpsByService.keys()].sort().flatMap((key) =>
+    (clusterIpsByService.get(key) ?? []).flatMap((text): readonly ReservedAddress[] => {
       const ip = parseIp(text);
       if (!ip.ok || services.some((range) => rangeContains(range, ip.value))) return [];
       return [{ ip: ip.value, description: `the ClusterIP of Service ${key}`, isUsedByCluster: true }];

@@ -94,7 +94,7 @@ export function parseNodeNetworks({ node, interfacesJson }: RawNodeNetworks): No
 export function collectReservedAddresses(
   nodes: readonly NodeAddresses[],
   networks: readonly NodeNetworks[],
-  foreign: readonly ReservedAddress[] = [],
+  additional: readonly ReservedAddress[] = [],
 ): readonly ReservedAddress[] {
   const found = new Map<string, ReservedAddress>();
   const addIfNew = (address: ReservedAddress): void => {
@@ -111,7 +111,7 @@ export function collectReservedAddresses(
   }
   const subnets = new Set(networks.flatMap((network) => network.subnets));
   for (const subnet of [...subnets].sort()) for (const address of reservedSubnetEnds(subnet)) addIfNew(address);
-  for (const address of foreign) addIfNew(address);
+  for (const address of additional) addIfNew(address);
   return [...found.values()].sort((left, right) => compareIps(left.ip, right.ip));
 }
 

@@ -10,7 +10,8 @@ export function quotaUsage(allocations: Allocations, pool: string, namespace: st
   const names = new Set<string>();
   for (const writes of allocations.pendingWrites.values()) {
     for (const write of writes) {
-      const isNew = write.pool === pool && write.namespaces.has(namespace) && !isCounted(allocations, write, namespace);
+      const isNew =
+        write.pool === pool && write.namespaces.has(namespace) && !isReflectedInVip(allocations, write, namespace);
       if (isNew) names.add(write.name);
     }
   }
@@ -20,23 +21,25 @@ export function quotaUsage(allocations: Allocations, pool: string, namespace: st
 /** Records the VirtualIPs that this Service's reconcile is about to write. Call `endPendingWrites` when it finishes. */
 export function beginPendingWrites(
   allocations: Allocations,
-  key: string,
+  serviceKey: string,
   writes: readonly { readonly name: string; readonly spec: VirtualIPSpec }[],
 ): void {
   const pending = writes.map(({ name, spec }): PendingVip => {
     return { name, pool: spec.pool, namespaces: new Set(spec.services.map((entry) => entry.namespace)) };
   });
-  if (pending.length > 0) allocations.pendingWrites.set(key, pending);
+  if (pending.length > 0) allocations.pendingWrites.set(serviceKey, pending);
 }
 
 /** Returns true if a write did not take effect, which frees quota. */
-export function endPendingWrites(allocations: Allocations, key: string): boolean {
-  const pending = allocations.pendingWrites.get(key) ?? [];
-  allocations.pendingWrites.delete(key);
-  return pending.some((write) => [...write.namespaces].some((namespace) => !isCounted(allocations, write, namespace)));
+export function endPendingWrites(allocations: Allocations, serviceKey: string): boolean {
+  const pending = allocations.pendingWrites.get(serviceKey) ?? [];
+  allocations.pendingWrites.delete(serviceKey);
+  return pending.some((write) =>
+    [...write.namespaces].some((namespace) => !isReflectedInVip(allocations, write, namespace)),
+  );
 }
 
-function isCounted({ vips }: Allocations, { name, pool }: PendingVip, namespace: string): boolean {
+function isReflectedInVip({ vips }: Allocations, { name, pool }: PendingVip, namespace: string): boolean {
   const vip = vips.get(name);
   return vip?.pool === pool && vip.services.some((entry) => entry.namespace === namespace);
 }

@@ -25,11 +25,11 @@ import { requestedPoolsOf } from "./requests.ts";
  */
 export const MAX_SERVICES_PER_ADDRESS = 256;
 
-export function sharingInfoOf(service: Service, key: string): SharingInfo {
+export function sharingInfoOf(service: Service, sharingKey: string): SharingInfo {
   const { externalTrafficPolicy, ports, selector } = service;
   return {
     uid: service.meta.uid,
-    sharingKey: key,
+    sharingKey,
     externalTrafficPolicy,
     ports,
     selector,

@@ -142,8 +142,8 @@ export class Browser {
       this.#element("th", "", address),
       this.#element("td", "service", services || "<none>"),
       holder,
-      this.#element("td", "wide", name),
-      this.#element("td", "wide", pool),
+      this.#element("td", "wide-screen-only", name),
+      this.#element("td", "wide-screen-only", pool),
       this.#element("td", "since", since === "" ? "" : this.#formatTime(Date.parse(since))),
     );
   }

@@ -12,7 +12,7 @@ import { usedByText } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace, type PoolSpace } from "../allocation/allocator.ts";
 import { withoutPriorNote } from "../allocation/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
-import { outsidePoolWarning, speakerProblems } from "../plan/address-warnings.ts";
+import { outsidePoolWarning, problemsReportedBySpeakers } from "../plan/address-warnings.ts";
 import { isManagedByBerth } from "../plan/plan.ts";
 import { size } from "../pools/interval-set.ts";
 import { type ClusterView, createLeaseExpiryCheck, hasActiveController, NO_CONTROLLER_MESSAGE } from "./view.ts";
@@ -104,7 +104,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[]): readonly st
     }),
     ...view.services.flatMap(serviceProblem),
     ...view.vips.flatMap((vip) =>
-      speakerProblems(vip, view.context).map(
+      problemsReportedBySpeakers(vip, view.context).map(
         (condition) => `${vip.address} (${usedByText(vip.services)}): ${condition.message}`,
       ),
     ),

@@ -76,7 +76,7 @@ mark { color: var(--accent); background: none; font-size: .85rem; }
   .node { min-width: 13rem; }
   #problems-part { grid-column: 1 / -1; }
 }
-@media (max-width: 75rem) { .wide { display: none; } }
+@media (max-width: 75rem) { .wide-screen-only { display: none; } }
 @media (max-width: 45rem) {
   thead { display: none; }
   table, tbody { display: block; }

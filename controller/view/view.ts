@@ -11,7 +11,7 @@ import type { LeaderLease } from "../leader/leader.ts";
 import type { PlanContext } from "../plan/problems.ts";
 
 /** The web UI's port, on 127.0.0.1 of each controller pod. */
-export const PAGE_PORT = 7474;
+export const WEB_UI_PORT = 7474;
 
 export interface ClusterView {
   readonly services: readonly Service[];

@@ -11,15 +11,15 @@ import { LineSplitter, MAX_LINE_BYTES } from "./line-splitter.ts";
 /** Whatever happens to the connection, calls `onEnd` exactly once and delivers no events after that. */
 export class OpenWatch implements WatchHandle {
   readonly #handlers: WatchHandlers;
-  readonly #onClosed: () => void;
+  readonly #unregister: () => void;
   readonly #lines = new LineSplitter();
   #ended = false;
   #disconnect: () => void = () => {};
 
   /** `unregister` removes this watch from the API client's set of open watches. It is called when the watch ends. */
-  constructor(handlers: WatchHandlers, onClosed: () => void) {
+  constructor(handlers: WatchHandlers, unregister: () => void) {
     this.#handlers = handlers;
-    this.#onClosed = onClosed;
+    this.#unregister = unregister;
   }
 
   get ended(): boolean {
@@ -39,7 +39,7 @@ export class OpenWatch implements WatchHandle {
   end(error: BerthError | undefined): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#onClosed();
+    this.#unregister();
     this.#disconnect();
     this.#handlers.onEnd(error);
   }

@@ -57,7 +57,7 @@ export const CONNECTIVITY_ANNOTATION = "berth.dev/hearing";
 /** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
 export const FOREIGN_HOSTS_ANNOTATION = "berth.dev/foreign-hosts";
 /** `SpeakerNodeInfo.announcesDespiteExcludeLabel` as "true" or "false". Older speakers omit it, which means false. */
-export const ANSWERS_EXCLUDED_ANNOTATION = "berth.dev/answers-excluded";
+export const ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION = "berth.dev/answers-excluded";
 /** This and the next two annotations store the SpeakerLease fields `leaving`, `nextInstance` and `previousInstance`. */
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
 export const NEXT_INSTANCE_ANNOTATION = "berth.dev/next-instance";
@@ -212,7 +212,7 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
       uplinkLost: parseStringList(annotations[UPLINK_LOST_ANNOTATION] ?? "[]").slice(0, INTERFACES_MAX),
       segments: textMap(parseJson(annotations[SEGMENTS_ANNOTATION] ?? "{}")),
       connectivity: parseConnectivity(annotations[CONNECTIVITY_ANNOTATION] ?? "{}"),
-      announcesDespiteExcludeLabel: annotations[ANSWERS_EXCLUDED_ANNOTATION] === "true",
+      announcesDespiteExcludeLabel: annotations[ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION] === "true",
     },
     leaving: annotations[LEAVING_ANNOTATION] === "true",
     nextInstance: annotations[NEXT_INSTANCE_ANNOTATION] ?? "",
@@ -232,7 +232,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [UPLINK_LOST_ANNOTATION]: JSON.stringify(nodeInfo.uplinkLost),
     [SEGMENTS_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.segments).sort())),
     [CONNECTIVITY_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.connectivity).sort())),
-    [ANSWERS_EXCLUDED_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
+    [ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
     [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
   };
 }

@@ -17,7 +17,7 @@ export interface StartupSteps {
    * Starts the program's real work: its watches, and competing for its Lease. From here on, the old pod may hand its
    * work over to this process.
    */
-  join(): void;
+  startWork(): void;
   /** Returns why the program could not take over the old pod's work now, or undefined if it could. */
   notReady(): string | undefined;
   /**
@@ -43,7 +43,7 @@ const STABLE_MS = 5_000;
 export async function startProgram(socketName: string, steps: StartupSteps, log: Logger): Promise<void> {
   if (socketName === "") {
     await steps.listen();
-    steps.join();
+    steps.startWork();
     return;
   }
   const startup = new Startup(steps, log, systemScheduler);
@@ -67,7 +67,7 @@ export class Startup {
   /** Waits for as long as there is a problem. Rejects when a port cannot be opened. */
   async run(): Promise<void> {
     await this.#passPreflight();
-    this.#steps.join();
+    this.#steps.startWork();
     await this.#stayReady();
     await this.#steps.listen();
     this.problem = undefined;

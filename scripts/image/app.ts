@@ -52,7 +52,7 @@ export async function installApp(platform: Platform, version?: string): Promise<
     }
   }
   for (const { source, path } of nativeFiles(platform)) {
-    /** The last argument selects the file mode: 0755 for "program", 0644 for "data". */
+    // The last argument selects the file mode: 0755 for "program", 0644 for "data".
     installFile(source, join(app, "node_modules", path), path.endsWith(".node") ? "program" : "data");
   }
   installText('{ "type": "commonjs" }\n', join(app, "package.json"));

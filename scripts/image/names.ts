@@ -1,4 +1,4 @@
-/** Names, paths and settings shared by the image build, the manifest and the tests. */
+/** Names, paths and settings shared by the image build, the generator of deploy/berth.yaml and the tests. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

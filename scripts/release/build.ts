@@ -49,11 +49,11 @@ export async function buildRelease(
   const { digest } = writeArchive(platforms, { name, version, createdAt, path });
   const write = (file: string, text: string): void => writeFileSync(join(directory, file), text);
   write("berth.yaml", buildReleaseManifest(version, name));
-  /** The same manifest with the image pinned by digest, for users who push the image to a registry. */
+  // The same manifest with the image pinned by digest, for users who push the image to a registry.
   write("berth-registry.yaml", buildReleaseManifest(version, `${image}@${digest}`));
   const billOfMaterials = buildSbom(release, { digest, createdAt }, contents, readFileSync("/etc/os-release", "utf8"));
   write(`berth-${version}.cdx.json`, `${JSON.stringify(billOfMaterials, null, 2)}\n`);
-  await packPackage(release, platforms, directory);
+  await packNpmPackage(release, platforms, directory);
   await buildCli(join(directory, "kubectl-berth"), version);
   const chart = join(root, "charts/berth");
   if (existsSync(chart))
@@ -65,7 +65,7 @@ export async function buildRelease(
  * Packs Berth's programs as one npm package for all platforms, with the release's version. A plain `npm pack` covers
  * only this machine's platform.
  */
-async function packPackage(
+async function packNpmPackage(
   { version }: ReleaseOptions,
   platforms: readonly Platform[],
   directory: string,

@@ -52,7 +52,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     const hasChanged = next.ready !== health.ready;
     health = next;
     if (!hasChanged) return;
-    /** `present` means that something is listening on the health port. */
+    // `present` means that something is listening on the health port.
     log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
     onReady(health.ready);
   };

@@ -69,7 +69,7 @@ export function startUplinkMonitor(options: UplinkMonitorOptions): () => void {
     const targets = options.targets();
     const checked = await Promise.all(targets.map(checkTarget));
     if (stopped) return;
-    /** A lost uplink whose gateway has left the routing table cannot be pinged, and stays lost. */
+    // A lost uplink whose gateway has left the routing table cannot be pinged, and stays lost.
     uplinks = new Map([...lostWithoutTarget(uplinks, targets, options.interfaces()), ...checked]);
     report();
     cancel = scheduler.after(UPLINK_PERIOD_MS, () => void poll());

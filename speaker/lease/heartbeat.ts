@@ -115,7 +115,7 @@ function onObserved(state: HeartbeatState, lease: SpeakerLease | undefined, now:
   const order = compareResourceVersions(lease.meta.resourceVersion, knownVersion);
   if (knownVersion !== "" && order !== "higher") return sendDueCall(state, [], now);
   const transition = applyLease(state, lease, false, now);
-  return sendDueCall(advanceIfWorkPending(transition.state, now), transition.effects, now);
+  return sendDueCall(callSoonerIfWorkPending(transition.state, now), transition.effects, now);
 }
 
 function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): HeartbeatStep {
@@ -197,7 +197,7 @@ function scheduleNextCall(state: HeartbeatState, now: number): HeartbeatState {
   const drawn = drawRandom(state.random);
   const interval = callIntervalMs(state);
   const dueMs = now + interval * (1 + RENEW_JITTER * (2 * drawn.value - 1));
-  return advanceIfWorkPending({ ...state, random: drawn.next, dueMs }, now);
+  return callSoonerIfWorkPending({ ...state, random: drawn.next, dueMs }, now);
 }
 
 function callIntervalMs(state: HeartbeatState): number {
@@ -206,7 +206,7 @@ function callIntervalMs(state: HeartbeatState): number {
 }
 
 /** Moves the next call to an earlier time if there is something to write. */
-function advanceIfWorkPending(state: HeartbeatState, now: number): HeartbeatState {
+function callSoonerIfWorkPending(state: HeartbeatState, now: number): HeartbeatState {
   const { lease } = state;
   if (lease === undefined || !state.started) return state;
   const dueBy = (at: number): HeartbeatState => ({ ...state, dueMs: Math.min(state.dueMs, Math.max(at, now)) });
@@ -221,17 +221,21 @@ function advanceIfWorkPending(state: HeartbeatState, now: number): HeartbeatStat
   if (lease.instance !== state.instance || canHandOver) return dueBy(now);
   if (state.shutdown === "requested" && !lease.leaving) return dueBy(now);
   if (state.shutdown === "release") return dueBy(now);
-  return advanceForNodeInfo(state, now);
+  return callSoonerForNodeInfo(state, now);
 }
 
 function onNodeInfo(state: HeartbeatState, nodeInfo: SpeakerNodeInfo, now: number): HeartbeatStep {
   const next: HeartbeatState = { ...state, nodeInfo };
   const isFirst = state.nodeInfo === undefined && state.role.type === "waiting";
-  return sendDueCall(isFirst ? { ...next, dueMs: Math.min(state.dueMs, now) } : advanceForNodeInfo(next, now), [], now);
+  return sendDueCall(
+    isFirst ? { ...next, dueMs: Math.min(state.dueMs, now) } : callSoonerForNodeInfo(next, now),
+    [],
+    now,
+  );
 }
 
 /** Moves the next call forward if the node info has changed in a way that should not wait for the regular renewal. */
-function advanceForNodeInfo(state: HeartbeatState, now: number): HeartbeatState {
+function callSoonerForNodeInfo(state: HeartbeatState, now: number): HeartbeatState {
   if (state.role.type !== "acting" || !hasUrgentNodeInfo(state)) return state;
   return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, state.lastWriteMs + MIN_WRITE_INTERVAL_MS)) };
 }

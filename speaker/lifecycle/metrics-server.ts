@@ -21,13 +21,13 @@ export interface MetricsServerOptions extends HealthOptions {
   /** If the name is empty, the speaker is not running in a pod and the problem is only logged. */
   readonly pod: { readonly namespace: string; readonly name: string; readonly uid: string };
   readonly scheduler?: Scheduler;
-  readonly onServed?: (server: HealthServer) => void;
+  readonly onListening?: (server: HealthServer) => void;
 }
 
 /** Tries to listen now, and then every minute until it succeeds. */
 export function serveMetrics(options: MetricsServerOptions, lastWarnedMs = Number.NEGATIVE_INFINITY): void {
-  const { clock, log, scheduler = systemScheduler, onServed } = options;
-  startHealthServer(options).then(onServed, (thrown) => {
+  const { clock, log, scheduler = systemScheduler, onListening } = options;
+  startHealthServer(options).then(onListening, (thrown) => {
     const now = clock.monotonicMs();
     const isDue = now - lastWarnedMs >= WARN_INTERVAL_MS;
     if (isDue) {

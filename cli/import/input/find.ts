@@ -180,7 +180,7 @@ function visitText(search: Search, at: InputLocation, text: string): void {
       "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
     );
   } else if (matchers.textPattern.test(text)) {
-    /** An empty path stands for a whole file, so embedded YAML that has no path gets a placeholder. */
+    // An empty path stands for a whole file, so embedded YAML that has no path gets a placeholder.
     searchDocuments(search, at.path === "" ? { ...at, path: "text" } : at, text);
   }
 }

@@ -158,7 +158,7 @@ function readPool(
     ranges: readRanges(report, `IPPool ${name}`, childLocation(location, "addresses"), spec["addresses"]),
     autoAssign: readBoolean(report, location, spec, "autoAssign") ?? true,
     avoidBuggyIPs: readBoolean(report, location, spec, "avoidBuggyIPs"),
-    ...readAllocation(report, found, name),
+    ...readServiceAllocation(report, found, name),
     l2: isLegacy ? undefined : readL2Rules(report, name, labels, advertisements, usesBgp),
   };
 }
@@ -187,7 +187,7 @@ function readL2Rules(
 }
 
 /** Reads `serviceAllocation`. MetalLB accepts a match on any of several selectors, but an IPPool has only one. */
-function readAllocation(report: Report, { raw, at }: FoundObject, name: string): Partial<PoolDraft> {
+function readServiceAllocation(report: Report, { raw, at }: FoundObject, name: string): Partial<PoolDraft> {
   const allocation = fields(fields(raw["spec"])["serviceAllocation"]);
   const location = childLocation(at, "spec.serviceAllocation");
   noteUnknownFields(report, at.object, location, allocation, [
@@ -217,13 +217,13 @@ function readAllocation(report: Report, { raw, at }: FoundObject, name: string):
 /** Reads the ConfigMap format of MetalLB 0.12 and earlier, which also appears as `configInline` in Helm values. */
 function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
   noteUnknownFields(report, at.object || at.file, at, raw, CONFIG_MAP_FIELDS);
-  const peering = CONFIG_MAP_FIELDS.slice(1).filter(
+  const usedBgpFields = CONFIG_MAP_FIELDS.slice(1).filter(
     (field) => Object.keys(fields(raw[field])).length + readList(raw[field]).length > 0,
   );
   noteBgpSettings(
     report,
     "MetalLB",
-    peering.map((field) => childLocation(at, field).path),
+    usedBgpFields.map((field) => childLocation(at, field).path),
   );
   const list = childLocation(at, "address-pools");
   const items = readList(raw["address-pools"]).map((item, index) => ({ item, at: childLocation(list, index) }));

@@ -113,8 +113,8 @@ export interface Placement extends Candidates {
  * Lists every node that has a Node object or a speaker, sorted by name. This node's entry comes from its local state.
  * Called once per change of the cluster.
  */
-export function listClusterNodes(cluster: ClusterSnapshot, others: Iterable<ClusterNode>): readonly ClusterNode[] {
-  const known = [...others].filter((peer) => peer.node !== undefined || peer.speaker !== undefined);
+export function listClusterNodes(cluster: ClusterSnapshot, otherNodes: Iterable<ClusterNode>): readonly ClusterNode[] {
+  const known = [...otherNodes].filter((peer) => peer.node !== undefined || peer.speaker !== undefined);
   return [ownClusterNode(cluster), ...known].sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 

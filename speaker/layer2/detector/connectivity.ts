@@ -13,7 +13,7 @@
  * A port that has been dead since before this node got its first reply is not detected, because that looks like a
  * healthy node alone on its segment.
  */
-import { canProbeKernel, type Target } from "./target.ts";
+import { canProbeNodeAddress, type Target } from "./target.ts";
 import type { DetectorEffect } from "./types.ts";
 import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
 
@@ -37,7 +37,7 @@ interface InterfaceConnectivity {
    * Whether any host replies on the interface; false means isolated. Undefined until the first reply, since missing
    * replies prove nothing before it.
    */
-  readonly hears: boolean | undefined;
+  readonly hasConnectivity: boolean | undefined;
   /** Probes lost since the last reply from any host, by target key. Bounded by the interface's targets. */
   readonly lost: ReadonlyMap<string, number>;
   /** When the first of those probes was lost. */
@@ -47,7 +47,7 @@ interface InterfaceConnectivity {
 /** Keyed by interface name. */
 export type ConnectivityMap = ReadonlyMap<string, InterfaceConnectivity>;
 
-const UNKNOWN: InterfaceConnectivity = { hears: undefined, lost: new Map(), sinceMs: 0 };
+const UNKNOWN: InterfaceConnectivity = { hasConnectivity: undefined, lost: new Map(), sinceMs: 0 };
 
 /**
  * Records a reply, which proves connectivity in both directions. An isolated interface recovers only when one target
@@ -56,9 +56,9 @@ const UNKNOWN: InterfaceConnectivity = { hears: undefined, lost: new Map(), sinc
  */
 export function recordReply(connectivity: ConnectivityMap, { segment, lossStreak }: Target): ConnectivityMap {
   const before = connectivity.get(segment.interface);
-  if (before?.hears === true && before.lost.size === 0) return connectivity;
-  if (before?.hears === false && lossStreak.count > 0) return connectivity;
-  return new Map(connectivity).set(segment.interface, { ...UNKNOWN, hears: true });
+  if (before?.hasConnectivity === true && before.lost.size === 0) return connectivity;
+  if (before?.hasConnectivity === false && lossStreak.count > 0) return connectivity;
+  return new Map(connectivity).set(segment.interface, { ...UNKNOWN, hasConnectivity: true });
 }
 
 /** Records lost probes to a target, and marks the interface as isolated if there have been enough. */
@@ -70,11 +70,11 @@ export function recordLosses(
   now: number,
 ): ConnectivityMap {
   const before = connectivity.get(segment.interface);
-  if (before?.hears !== true) return connectivity;
+  if (before?.hasConnectivity !== true) return connectivity;
   const lost = new Map(before.lost).set(key, (before.lost.get(key) ?? 0) + lostProbes);
   const sinceMs = before.lost.size === 0 ? now : before.sinceMs;
-  const hears = now < sinceMs + ISOLATED_AFTER_MS || !hasEnoughLosses(lost, segment.interface, targets);
-  return new Map(connectivity).set(segment.interface, { hears, lost, sinceMs });
+  const hasConnectivity = now < sinceMs + ISOLATED_AFTER_MS || !hasEnoughLosses(lost, segment.interface, targets);
+  return new Map(connectivity).set(segment.interface, { hasConnectivity, lost, sinceMs });
 }
 
 /**
@@ -100,7 +100,7 @@ function hasEnoughLosses(
       lastMs - target.lastReplyMs >= ASSUME_OFF_AFTER_MS
     )
       continue;
-    if (canProbeKernel(target)) lostProbes += Math.min(count, MAX_LOSSES_PER_TARGET);
+    if (canProbeNodeAddress(target)) lostProbes += Math.min(count, MAX_LOSSES_PER_TARGET);
   }
   return lostProbes >= LOSSES_FOR_ISOLATION;
 }
@@ -141,9 +141,14 @@ export function connectivityEffects(
   targets: ReadonlyMap<string, Target>,
   now: number,
 ): readonly DetectorEffect[] {
-  const hears = after.get(interfaceName)?.hears;
-  if (hears === undefined || hears === before.get(interfaceName)?.hears) return [];
+  const hasConnectivity = after.get(interfaceName)?.hasConnectivity;
+  if (hasConnectivity === undefined || hasConnectivity === before.get(interfaceName)?.hasConnectivity) return [];
   return [
-    { type: "hearing", interface: interfaceName, hears, quietMs: now - lastReplyOnInterfaceMs(interfaceName, targets) },
+    {
+      type: "hearing",
+      interface: interfaceName,
+      hears: hasConnectivity,
+      quietMs: now - lastReplyOnInterfaceMs(interfaceName, targets),
+    },
   ];
 }

@@ -200,7 +200,7 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     reported: undefined,
     rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
   };
-  /** The target's VIPs, without IPv6 ones if either node lacks the link-local address needed to probe them. */
+  // The target's VIPs, without IPv6 ones if either node lacks the link-local address needed to probe them.
   target.vips = probeableVips(target);
   return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
 }
@@ -283,7 +283,7 @@ function probeNodeAddress(step: StepContext, key: string): void {
   const nodeIp = nodeAddress(target);
   if (nodeIp === "") return;
   const updated: MutableTarget = { ...target };
-  /** The probe is broadcast if the target's MAC is unknown. */
+  // The probe is broadcast if the target's MAC is unknown.
   step.effects.push({ type: "send-probe", probe: startProbe(updated, "node", nodeIp, updated.mac === "", step.now) });
   storeTarget(step, updated);
 }
@@ -325,7 +325,7 @@ function onAlarm(step: StepContext, alarm: Alarm): void {
     if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
     const isBusy = target.burst !== undefined || target.verdict !== undefined;
     if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
-    /** `true` marks the burst as started by an alarm. */
+    // `true` marks the burst as started by an alarm.
     modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
   }
 }

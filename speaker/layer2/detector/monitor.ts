@@ -20,7 +20,7 @@ import {
   type ActiveVerdict,
   type Burst,
   canBeDeclaredFailed,
-  canProbeKernel,
+  canProbeNodeAddress,
   expireProbes,
   LOSSES_FOR_VERDICT,
   type MutableTarget,
@@ -133,7 +133,7 @@ function concludeBurst(context: TargetContext, burst: Burst): void {
   }
   // If its kernel cannot be probed, assume that the node is alive. The verdict is then `silent`, after which other
   // nodes wait longer before taking over than after `gone`.
-  const isGone = canProbeKernel(target) && !burst.nodeReplied;
+  const isGone = canProbeNodeAddress(target) && !burst.nodeReplied;
   if (isGone || target.hasSpeakerReplied) declareFailed(context, isGone ? "gone" : "silent", target.vips, burst);
 }
 
@@ -149,7 +149,7 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
   let verdict = target.verdict;
   if (verdict === undefined) return;
   // `nodeLost` counts consecutive lost "node" probes. Enough of them mean that the kernel has stopped replying too.
-  if (verdict.kind === "silent" && verdict.nodeLost >= LOSSES_FOR_VERDICT && canProbeKernel(target)) {
+  if (verdict.kind === "silent" && verdict.nodeLost >= LOSSES_FOR_VERDICT && canProbeNodeAddress(target)) {
     verdict = { ...verdict, kind: "gone" };
     reportVerdict(context, verdict);
   } else if (now >= verdict.reportAt) reportVerdict(context, verdict);
@@ -174,10 +174,8 @@ export function onReply(context: TargetContext, address: string): void {
   if (probe === undefined) return;
   const { node, reportedUsGone } = target.plan;
   if ((isFirst && node !== "") || reportedUsGone)
-    /**
-     * "met" reports that this node and the peer reach each other. It is sent on the peer's first reply, and on a reply
-     * from a peer that has declared this node gone.
-     */
+    // "met" reports that this node and the peer reach each other. It is sent on the peer's first reply, and on a reply
+    // from a peer that has declared this node gone.
     context.effects.push({ type: "met", node, interface: target.segment.interface });
   if (address === nodeAddress(target)) noteKernelReply(target, now);
   else if (probe.kind === "vip") target.hasSpeakerReplied = true;
@@ -197,7 +195,7 @@ export function onReply(context: TargetContext, address: string): void {
 function noteKernelReply(target: MutableTarget, now: number): void {
   if (target.hasKernelReplied) return;
   target.hasKernelReplied = true;
-  /** If none of the target's VIPs can be probed, its node address takes their place once the kernel has replied. */
+  // If none of the target's VIPs can be probed, its node address takes their place once the kernel has replied.
   target.vips = probeableVips(target);
   if (isProbedContinuously(target)) target.dueAt = Math.min(target.dueAt, now + STEADY_INTERVAL_MS);
 }

@@ -187,13 +187,13 @@ export function nodeAddress({ plan, segment }: Target): string {
  * Whether a probe for `nodeAddress` must get a reply while the node is reachable. An address that belongs to another of
  * the target's interfaces (`isBorrowed`) is only relied on once it has been replied for.
  */
-export function canProbeKernel(target: Target): boolean {
+export function canProbeNodeAddress(target: Target): boolean {
   return target.plan.isBorrowed === true ? target.hasKernelReplied : nodeAddress(target) !== "";
 }
 
 /** Whether the target's speaker or kernel has replied before. Otherwise missing replies prove nothing. */
 export function canBeDeclaredFailed(target: Target): boolean {
-  return target.hasSpeakerReplied || (target.lastReplyMs !== undefined && canProbeKernel(target));
+  return target.hasSpeakerReplied || (target.lastReplyMs !== undefined && canProbeNodeAddress(target));
 }
 
 /**

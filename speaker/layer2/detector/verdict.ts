@@ -14,7 +14,7 @@ import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
 import {
   type ActiveVerdict,
   type Burst,
-  canProbeKernel,
+  canProbeNodeAddress,
   type MutableTarget,
   nextVip,
   nodeAddress,
@@ -87,7 +87,7 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
      * If the target's kernel cannot be probed, a failed speaker looks the same as a broken link. `silent` may then also
      * mean that the target or this node is disconnected.
      */
-    verdict: canProbeKernel(target) ? report : { ...report, isKernelUnknown: true },
+    verdict: canProbeNodeAddress(target) ? report : { ...report, isKernelUnknown: true },
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
   const isWatcher = target.plan.watched;

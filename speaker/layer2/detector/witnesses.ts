@@ -18,7 +18,7 @@
  * This does not cover gateways that differ between nodes, or two routers that reply for one address.
  */
 import { rendezvousOrder, rendezvousWeight } from "../candidates/rendezvous.ts";
-import { canProbeKernel, type Target } from "./target.ts";
+import { canProbeNodeAddress, type Target } from "./target.ts";
 import type { Verdict } from "./types.ts";
 
 /**
@@ -74,7 +74,7 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
  * (`hasSpeakerReplied`).
  */
 function isExpectedToReply(target: Target): boolean {
-  return canProbeKernel(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
+  return canProbeNodeAddress(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
 /**
@@ -104,8 +104,12 @@ export function countWitnessReplies(
   const quorumHosts = probed.filter(
     (target) => target.plan.countsForQuorum && (hasReplied(target) || !wasGatewayOff(target, suspect)),
   );
-  const seen = quorumHosts.filter(hasReplied).length;
-  return { seen: 1 + seen, stations: 2 + quorumHosts.length, beside: probed.filter(hasReplied).length - seen };
+  const quorumReplies = quorumHosts.filter(hasReplied).length;
+  return {
+    seen: 1 + quorumReplies,
+    stations: 2 + quorumHosts.length,
+    beside: probed.filter(hasReplied).length - quorumReplies,
+  };
 }
 
 /**

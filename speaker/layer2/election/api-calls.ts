@@ -65,7 +65,7 @@ export function writeRecord(
   const { state } = context;
   if (!context.view.hasApi || state.task.kind === "write" || !isDueElseWake(context, state.retryAtMs)) return false;
   const epoch = nextEpoch(context);
-  /** This field notes any other node that is seen announcing the address before the write returns. */
+  // This field notes any other node that is seen announcing the address before the write returns.
   state.announcerDuringWrite = "";
   state.task = { kind: "write", action, to: holder.node, epoch, reason };
   context.effects.push({
@@ -104,7 +104,7 @@ export function handOverTo(context: ElectionContext, successor: Candidate, reaso
   );
 }
 
-/** Writes a record that names no node. */
+/** Writes a record that names no node. Its `instance` then identifies the process that released the address. */
 export function releaseAddress(context: ElectionContext, reason: MoveReason): boolean {
   return writeRecord(
     context,
@@ -140,9 +140,7 @@ export function advancePendingRead(context: ElectionContext): void {
   // Unless the read confirms this node in time, leave the address to the peer, whose announcement clients have seen.
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
-  /**
-   * The reason says that a peer's announcement was received and the API server did not confirm this node as the holder.
-   */
+  // The reason says that a peer's announcement was received and the API server did not confirm this node as the holder.
   stopAnnouncing(context, "peer-heard-without-api");
   // Mark the overdue read as failed. This node may then send ARP or NDP probes for the address without waiting for the
   // response, and announce again if no peer replies. Do not mark it if this process stalled during the read: the API

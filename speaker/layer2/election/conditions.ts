@@ -43,7 +43,7 @@ export function updateConditions(context: ElectionContext): void {
     }
     stillTracked.push({ condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
-    /** This effect writes `claim`, the desired condition, into the VirtualIP's current list of `conditions`. */
+    // This effect writes `claim`, the desired condition, into the VirtualIP's current list of `conditions`.
     context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
   }
   context.state.postedConditions = stillTracked;

@@ -88,10 +88,8 @@ export function startAnnouncing(
     generation: context.view.nextGeneration,
     lastResort,
   };
-  /**
-   * End any wait, probe or write (`task`). `idleEndedMs` asks for a probe before announcing, in case another host took
-   * the address while its Service had no endpoints. That probe is no longer needed.
-   */
+  // End any wait, probe or write (`task`). `idleEndedMs` asks for a probe before announcing, in case another host took
+  // the address while its Service had no endpoints. That probe is no longer needed.
   state.task = { kind: "none" };
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
@@ -105,12 +103,10 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   const { state } = context;
   if (state.announcing === undefined) return;
   state.announcing = undefined;
-  /** Forget any planned move to another node (`handOver`), and any take-over that is not in the record yet. */
+  // Forget any planned move to another node (`handOver`), and any take-over that is not in the record yet.
   state.handOver = undefined;
   state.unrecorded = undefined;
-  /**
-   * The version of the next address list for the thread that replies to ARP and NDP: the first without this address.
-   */
+  // The version of the next address list for the thread that replies to ARP and NDP: the first without this address.
   state.withdrawnGeneration = context.view.nextGeneration;
   context.effects.push({ type: "stopped-announcing", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }

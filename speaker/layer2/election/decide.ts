@@ -53,9 +53,7 @@ export function decide(context: ElectionContext): void {
   if (context.view.acting) {
     processTimers(context);
     withdrawIfRequired(context);
-    /**
-     * While an address has no endpoints nobody announces it, and a foreign host (one outside the cluster) may take it.
-     */
+    // While an address has no endpoints nobody announces it, and a foreign host (one outside the cluster) may take it.
     trackIdleTime(context);
     probeForForeignHost(context);
     // Continue any requested read of the record from the API server.
@@ -132,9 +130,9 @@ function processTimers(context: ElectionContext): void {
     isDueElseWake(context, state.foreignHost.sinceMs + TIMES.conflictExpiryMs)
   )
     state.foreignHost = undefined;
-  /** A defence is an announcement sent in response to a foreign host that uses the address (RFC 5227). */
+  // A defence is an announcement sent in response to a foreign host that uses the address (RFC 5227).
   sendDefenceIfDue(context);
-  /** In a take-over race, two nodes took over from the same failed holder at once. */
+  // In a take-over race, two nodes took over from the same failed holder at once.
   reannounceAfterTakeOverRace(context);
 }
 

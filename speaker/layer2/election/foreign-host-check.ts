@@ -49,7 +49,7 @@ export function probeForForeignHost(context: ElectionContext): void {
   // endpoints often appear just after it. Any other waits 60 s: it was announced until now, so a foreign host is
   // unlikely to have taken it yet. Both delays reuse constants that are named after other purposes.
   const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
-  /** `id` identifies the probe in flight, and is 0 while there is none. */
+  // `id` identifies the probe in flight, and is 0 while there is none.
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
   // Wait while a write to the VirtualIP is in flight. If the probe is not due yet, `isDueElseWake` sets a timer for it.
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;

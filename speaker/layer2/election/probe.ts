@@ -30,10 +30,8 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
-    /**
-     * The probe could not be sent. Retry in 1 s. The constant is borrowed: it is otherwise the delay between the
-     * attempts of successive nodes to take an address.
-     */
+    // The probe could not be sent. Retry in 1 s. The constant is borrowed: it is otherwise the delay between the
+    // attempts of successive nodes to take an address.
     retryAfter(context, TIMES.leaseRankDelayMs);
     return;
   }
@@ -62,7 +60,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
       return;
     }
   } else if (peerMacs.some((mac) => couldBeHolder(context, mac))) {
-    /** Another peer announces the address, so this node's copy of the record may be out of date. Read it again. */
+    // Another peer announces the address, so this node's copy of the record may be out of date. Read it again.
     requestRead(context, "write-outcome");
     retryAfter(context, TIMES.peerRetryMs);
     return;

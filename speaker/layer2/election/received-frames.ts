@@ -48,7 +48,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   }
   if (senderNode !== undefined && frameKind === "announcement") {
     state.lastAnnouncer = { node: senderNode, atMs: context.now };
-    /** The address is in use again, so drop the reminder to probe for a foreign host that took it while it was idle. */
+    // The address is in use again, so drop the reminder to probe for a foreign host that took it while it was idle.
     state.idleEndedMs = undefined;
   }
   if (state.announcing === undefined) {
@@ -121,7 +121,7 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
     if (isInGracePeriod) state.unrecorded = { ...state.unrecorded, contested: true };
     return isInGracePeriod;
   }
-  /** This reason means that a higher-ranked candidate announced the address. */
+  // This reason means that a higher-ranked candidate announced the address.
   stopAnnouncing(context, "first-in-line-heard");
   return true;
 }

@@ -99,7 +99,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   state.deleting = vip.meta.deletionTimestamp !== undefined;
   state.conditions = vip.conditions;
   state.record = vip.holder;
-  /** The node to which a user has asked, by an annotation, to move the address; "" if there is none. */
+  // The node to which a user has asked, by an annotation, to move the address; "" if there is none.
   state.moveTo = requestedMoveTarget(vip);
   state.highestEpoch = Math.max(state.highestEpoch, epochOf(vip));
   if (source === "answer") state.recordSource = source;
@@ -114,10 +114,8 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
-  /**
-   * Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. If the
-   * new record results from such a move, count it, because repeated moves are delayed for longer.
-   */
+  // Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. If the
+  // new record results from such a move, count it, because repeated moves are delayed for longer.
   state.preferredCandidates = [];
   state.fault = undefined;
   countVoluntaryMove(context);

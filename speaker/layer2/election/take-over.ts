@@ -21,7 +21,7 @@ export function announceBeforeRecord(
 ): void {
   const { record } = context.state;
   if (record === undefined) return;
-  /** `unrecorded` marks the take-over as not yet written to the record. The epoch is the record's change counter. */
+  // `unrecorded` marks the take-over as not yet written to the record. The epoch is the record's change counter.
   context.state.unrecorded = { epoch: record.epoch, from, reason, sinceMs: context.now };
   startAnnouncing(context, iface, reason, nextEpoch(context));
 }

@@ -85,7 +85,7 @@ export class RedirectCorrector {
     try {
       return new PacketSocket(ETHER_TYPE_ALL, index, redirectFilter(index));
     } catch {
-      /** Counts the captures that could not be started. */
+      // Counts the captures that could not be started.
       this.#counters.add("redirects-unseen");
       return undefined;
     }

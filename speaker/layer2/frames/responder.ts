@@ -20,7 +20,7 @@ import {
   ARP_SENDER_IP_OFFSET,
   ARP_SENDER_MAC_OFFSET,
   ARP_TARGET_IP_OFFSET,
-  type ArpDrop,
+  type ArpDropReason,
   isArpProbe,
   validateArp,
   writeArpReply,
@@ -55,7 +55,7 @@ import type { ClaimKind } from "./messages.ts";
 
 export type ResponderDrop =
   | EthernetDrop
-  | ArpDrop
+  | ArpDropReason
   | NdDrop
   /** The frame is neither ARP nor IPv6. */
   | "ethernet-type"

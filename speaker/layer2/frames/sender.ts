@@ -70,7 +70,7 @@ export class FrameSender {
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
     this.#announcer = state;
     this.#sockets.send(
-      /** `form` is the kind of frame: an ARP request, an ARP reply or a neighbour advertisement. */
+      // `form` is the kind of frame: an ARP request, an ARP reply or a neighbour advertisement.
       effects.map(({ address, interface: name, form }): OutgoingFrame => {
         const write = (mac: string, out: Uint8Array, offset: number) =>
           writeAnnouncement(form, address, mac, out, offset);
@@ -93,10 +93,8 @@ export class FrameSender {
       for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
       const probesToSend = effects.filter((effect) => effect.type === "send-probe");
       const failed = this.#sockets.send(
-        /**
-         * `to` is the MAC for a unicast probe, and `from` is a local IP address to use as the sender. Both are
-         * optional.
-         */
+        // `to` is the MAC for a unicast probe, and `from` is a local IP address to use as the sender. Both are
+        // optional.
         probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
           const write = (mac: string, out: Uint8Array, offset: number) =>
             writeProbe(address, mac, out, offset, to, from);

@@ -26,7 +26,7 @@ export interface EventWriterOptions {
 export class EventWriter {
   readonly #options: EventWriterOptions;
   #budget = initialEventBudget;
-  #serial = 0;
+  #writeCount = 0;
 
   constructor(options: EventWriterOptions) {
     this.#options = options;
@@ -44,9 +44,9 @@ export class EventWriter {
 
   #write(eventKind: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
     const { api, clock, log, instance, limiter } = this.#options;
-    this.#serial += 1;
+    this.#writeCount += 1;
     // The suffix that makes the events' names unique.
-    const serial = `${clock.wallMs().toString(16)}${this.#serial.toString(16)}`;
+    const serial = `${clock.wallMs().toString(16)}${this.#writeCount.toString(16)}`;
     const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
     if (events.length === 0) return;
     // The rate limit counts Services. One of the events is about the VirtualIP itself, and the rest about its Services.

@@ -89,7 +89,7 @@ export class Layer2Speaker {
   #interfaceFailure: string | undefined;
   #onExit: ((reason: string) => void) | undefined;
   #onForcedExit: () => Promise<void> = async () => {};
-  #leaving = false;
+  #isShuttingDown = false;
   #exitReason: string | undefined;
 
   constructor(options: Layer2SpeakerOptions) {
@@ -177,7 +177,7 @@ export class Layer2Speaker {
    * when the process may exit.
    */
   leave(): Promise<void> {
-    this.#leaving = true;
+    this.#isShuttingDown = true;
     this.post({ type: "shutdown" });
     if (this.#exitReason !== undefined) return Promise.resolve();
     return new Promise((resolve) => {
@@ -234,7 +234,7 @@ export class Layer2Speaker {
    */
   #onWorkerFailure(message: string): void {
     this.#workerFailure = `the frame worker failed: ${message}`;
-    if (!this.#leaving) void this.#onForcedExit();
+    if (!this.#isShuttingDown) void this.#onForcedExit();
   }
 
   #compareAndSet(effect: Extract<Effect, { type: "compare-and-set" }>): void {
@@ -299,7 +299,7 @@ export class Layer2Speaker {
       "Speaker finished, exiting",
     );
     this.#exitReason = effect.reason;
-    if (!this.#leaving) void this.#onForcedExit();
+    if (!this.#isShuttingDown) void this.#onForcedExit();
     this.#onExit?.(effect.reason);
   }
 

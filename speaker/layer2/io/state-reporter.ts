@@ -35,13 +35,13 @@ export class StateReporter {
   }
 
   update(state: SpeakerState): void {
-    /** `acting`: this process holds its node's Lease, and so is the node's active speaker. */
+    // `acting`: this process holds its node's Lease, and so is the node's active speaker.
     actingGauge.set({}, state.view.acting ? 1 : 0);
     const announced = [...state.addresses.values()].filter((address) => address.announcing !== undefined);
     addressesHeld.set({}, announced.length);
-    /** A foreign host is a host outside the cluster that also uses the address. */
+    // A foreign host is a host outside the cluster that also uses the address.
     addressesContested.set({}, announced.filter((address) => address.foreignHost !== undefined).length);
-    /** `record` is `VirtualIP.status.holder`, which names the announcing node. Its epoch rises with every write. */
+    // `record` is `VirtualIP.status.holder`, which names the announcing node. Its epoch rises with every write.
     highestEpoch.set(
       {},
       announced.reduce((highest, address) => Math.max(highest, address.record?.epoch ?? 0), 0),

@@ -28,17 +28,15 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   const step: Step = { before, batch, now, effects: batch.effects };
   let state = continueShutdown(step, batch.state, batch);
   state = evaluatePeerState(before, state, now);
-  const placed = updatePlacements(step, state);
-  /** Each L2 segment is named after a node on it, so that nodes can tell which of them share a segment. */
-  state = updateSegmentNames(before, placed.state);
-  /**
-   * The scan probes free pool addresses to find hosts that already use them. Choose the addresses that this node
-   * probes.
-   */
+  const placementUpdate = updatePlacements(step, state);
+  // Each L2 segment is named after a node on it, so that nodes can tell which of them share a segment.
+  state = updateSegmentNames(before, placementUpdate.state);
+  // The scan probes free pool addresses to find hosts that already use them. Choose the addresses that this node
+  // probes.
   state = updateScanTargets(state, now);
   publishNodeInfo(step, state);
-  const elected = electHolders(step, state, placed);
-  state = syncWorker(step, elected.state, placed.watchPlanStale || elected.watchPlanStale);
+  const elected = electHolders(step, state, placementUpdate);
+  state = syncWorker(step, elected.state, placementUpdate.watchPlanStale || elected.watchPlanStale);
   resumeAfterFence(step);
   // During shutdown, the elections may just have handed the last address over to another node.
   state = continueShutdown(step, state, { shutdownRequested: false, events: [] });
@@ -103,11 +101,11 @@ function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
 function electHolders(
   { before, batch, now, effects }: Step,
   state: SpeakerState,
-  placed: PlacementUpdate,
+  placementUpdate: PlacementUpdate,
 ): PhaseResult {
   const view = buildView(state);
-  const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys(), ...placed.names], now);
-  const elections = runElections({ ...state, view }, view, batch, due, placed.interfacesChanged, now);
+  const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys(), ...placementUpdate.names], now);
+  const elections = runElections({ ...state, view }, view, batch, due, placementUpdate.interfacesChanged, now);
   const { generation, table } = elections.state;
   if (generation !== before.generation)
     effects.push({ type: "worker", message: { type: "table", generation, entries: table } });

@@ -129,11 +129,11 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);
       if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || hasHostForNode(hosts, node))) continue;
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
-      const kernelProbeAddresses = probeablePeerAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
+      const peerNodeAddresses = probeablePeerAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
         address4,
         linkLocal,
       };
-      const vips = holderEntry?.addresses ?? [];
+      const announcedAddresses = holderEntry?.addresses ?? [];
       // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
       // another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
@@ -143,8 +143,8 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
         node,
         mac,
         bondMacs,
-        ...kernelProbeAddresses,
-        vips,
+        ...peerNodeAddresses,
+        vips: announcedAddresses,
         countsForQuorum,
         reportedUsGone,
       });

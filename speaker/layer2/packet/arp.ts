@@ -61,7 +61,7 @@ export interface ArpPacket {
   readonly targetIp: string;
 }
 
-export type ArpDrop =
+export type ArpDropReason =
   | "arp-short"
   | "arp-hardware-type"
   | "arp-protocol-type"
@@ -72,7 +72,7 @@ export type ArpDrop =
 /**
  * Returns the drop reason if the packet at `offset` is invalid. Trailing bytes are Ethernet padding. Does not allocate.
  */
-export function validateArp(bytes: Uint8Array, offset: number, end: number): ArpDrop | undefined {
+export function validateArp(bytes: Uint8Array, offset: number, end: number): ArpDropReason | undefined {
   if (end - offset < ARP_BYTES) return "arp-short";
   if (read16(bytes, offset) !== HARDWARE_TYPE) return "arp-hardware-type";
   if (read16(bytes, offset + 2) !== PROTOCOL_TYPE) return "arp-protocol-type";
@@ -84,7 +84,7 @@ export function validateArp(bytes: Uint8Array, offset: number, end: number): Arp
 }
 
 /** Decodes the packet at `offset`. `end` is the end of the frame. */
-export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDrop> {
+export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDropReason> {
   const problem = validateArp(bytes, offset, end);
   if (problem !== undefined) return fail(problem);
   return ok({

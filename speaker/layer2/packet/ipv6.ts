@@ -26,13 +26,13 @@ export const IPV6_DESTINATION_OFFSET = 24;
 export const NEXT_HEADER_HOP_BY_HOP = 0;
 export const NEXT_HEADER_ICMPV6 = 58;
 
-export type Ipv6Drop = "ip6-short" | "ip6-version" | "ip6-length" | "ip6-next-header" | "ip6-source";
+export type Ipv6DropReason = "ip6-short" | "ip6-version" | "ip6-length" | "ip6-next-header" | "ip6-source";
 
 /**
  * Returns the drop reason if the ICMPv6 packet at `offset` has an invalid IPv6 header. Bytes after the payload are
  * padding. Does not allocate.
  */
-export function validateIpv6(bytes: Uint8Array, offset: number, end: number): Ipv6Drop | undefined {
+export function validateIpv6(bytes: Uint8Array, offset: number, end: number): Ipv6DropReason | undefined {
   if (end - offset < IPV6_HEADER_BYTES) return "ip6-short";
   if ((bytes[offset] as number) >> 4 !== 6) return "ip6-version";
   if (read16(bytes, offset + IPV6_PAYLOAD_LENGTH_OFFSET) > end - offset - IPV6_HEADER_BYTES) return "ip6-length";

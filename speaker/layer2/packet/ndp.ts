@@ -21,7 +21,7 @@ import {
   IPV6_HEADER_BYTES,
   IPV6_HOP_LIMIT_OFFSET,
   IPV6_SOURCE_OFFSET,
-  type Ipv6Drop,
+  type Ipv6DropReason,
   ipv6End,
   validateIpv6,
 } from "./ipv6.ts";
@@ -43,7 +43,7 @@ export const FLAG_OVERRIDE = 0x20;
  * detection.
  */
 export type NdDrop =
-  | Ipv6Drop
+  | Ipv6DropReason
   | "nd-hop-limit"
   | "nd-short"
   | "nd-type"

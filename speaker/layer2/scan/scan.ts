@@ -192,7 +192,7 @@ function updateForeignHosts(scan: ScanState): ScanState {
 function unansweredPools({ targets, results, hosts, unanswered }: ScanState): readonly string[] {
   return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {
     const hasUnanswered = group.some(({ address }) => results.get(address)?.mac === "");
-    const hasNewAnswer = group.some(({ address }) => results.get(address)?.mac !== hosts[address]);
-    return hasUnanswered || (unanswered.includes(key) && !hasNewAnswer) ? [key] : [];
+    const hasResultChanged = group.some(({ address }) => results.get(address)?.mac !== hosts[address]);
+    return hasUnanswered || (unanswered.includes(key) && !hasResultChanged) ? [key] : [];
   });
 }

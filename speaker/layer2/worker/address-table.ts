@@ -24,7 +24,7 @@ export class AddressTable {
   #listenedInterfaces: readonly string[] = [];
   #listened: readonly string[] = [];
   #detectorAddresses: readonly string[] = [];
-  #peers = EMPTY_INDEX.peers;
+  #peerMacs = EMPTY_INDEX.peers;
   /** Addresses under duplicate address detection, by probe id. Bounded by the limit on concurrent probes. */
   readonly #dadProbes = new Map<number, TableEntry>();
   /**
@@ -44,12 +44,12 @@ export class AddressTable {
   /** "INTERFACE ADDRESS" for every address that this node currently replies for. */
   #held: ReadonlySet<string> = new Set();
   #index: AddressIndex = EMPTY_INDEX;
-  #stale = false;
+  #needsRebuild = false;
   #invalid: readonly string[] = [];
 
   /** Rebuilt on first use after a change, so that an iteration with many messages builds it only once. */
   get index(): AddressIndex {
-    if (this.#stale) this.#build();
+    if (this.#needsRebuild) this.#build();
     return this.#index;
   }
 
@@ -60,13 +60,13 @@ export class AddressTable {
     this.#entries = message.entries;
     const lastReadLossNumber = message.lossSeen ?? Number.POSITIVE_INFINITY;
     for (const [address, lossNumber] of this.#lost) if (lossNumber <= lastReadLossNumber) this.#lost.delete(address);
-    this.#stale = true;
+    this.#needsRebuild = true;
   }
 
   listen(interfaces: readonly string[], addresses: readonly string[]): void {
     this.#listenedInterfaces = interfaces;
     this.#listened = addresses;
-    this.#stale = true;
+    this.#needsRebuild = true;
   }
 
   addProbes(requests: readonly ProbeRequest[]): void {
@@ -76,17 +76,17 @@ export class AddressTable {
       if (from === undefined) this.#dadProbes.set(id, entry);
       else this.#plainProbes.set(id, entry);
     }
-    this.#stale = true;
+    this.#needsRebuild = true;
   }
 
   /**
    * Sets the addresses that are probed to check that other nodes are alive, which only need to be recognised in
    * replies, and the MACs of those nodes.
    */
-  setDetectorAddresses(addresses: readonly string[], peers: Iterable<string>): void {
+  setDetectorAddresses(addresses: readonly string[], peerMacs: Iterable<string>): void {
     this.#detectorAddresses = addresses;
-    this.#peers = createMacSet(peers);
-    this.#stale = true;
+    this.#peerMacs = createMacSet(peerMacs);
+    this.#needsRebuild = true;
   }
 
   finishProbe(id: number, now: number): void {
@@ -94,7 +94,7 @@ export class AddressTable {
     if (entry !== undefined) this.#lingering.set(id, { entry, untilMs: now + KEEP_PROBED_GROUP_MS });
     this.#dadProbes.delete(id);
     this.#plainProbes.delete(id);
-    this.#stale = true;
+    this.#needsRebuild = true;
   }
 
   /** Drops finished probes whose groups are no longer needed. Returns true if there were any. */
@@ -125,12 +125,12 @@ export class AddressTable {
   markLost(addresses: readonly LostAddress[]): number {
     this.#lossCount++;
     for (const { address } of addresses) this.#lost.set(address, this.#lossCount);
-    this.#stale = true;
+    this.#needsRebuild = true;
     return this.#lossCount;
   }
 
   isHeld(address: string, name: string): boolean {
-    if (this.#stale) this.#build();
+    if (this.#needsRebuild) this.#build();
     return this.#held.has(`${name} ${address}`);
   }
 
@@ -147,7 +147,7 @@ export class AddressTable {
 
   /** Returns and clears the strings from the latest messages that were not valid IP addresses. */
   takeInvalid(): readonly string[] {
-    if (this.#stale) this.#build();
+    if (this.#needsRebuild) this.#build();
     const invalid = this.#invalid;
     this.#invalid = [];
     return invalid;
@@ -157,13 +157,13 @@ export class AddressTable {
     const lost = new Set(this.#lost.keys());
     const probeAddresses = [...this.#dadProbes.values(), ...this.#plainProbes.values()].map((entry) => entry.address);
     const probed = [...probeAddresses, ...this.#detectorAddresses];
-    const input = { entries: this.#entries, listened: this.#listened, probed, lost, peers: this.#peers };
+    const input = { entries: this.#entries, listened: this.#listened, probed, lost, peers: this.#peerMacs };
     const { index, invalid } = buildIndex(input, this.#index);
     this.#index = index;
     this.#invalid = invalid;
     const invalidSet = new Set(invalid);
     const held = this.#entries.filter((entry) => !lost.has(entry.address) && !invalidSet.has(entry.address));
     this.#held = new Set(held.map((entry) => `${entry.interface} ${entry.address}`));
-    this.#stale = false;
+    this.#needsRebuild = false;
   }
 }

@@ -117,7 +117,7 @@ export class ConflictMonitor {
     const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);
     const addresses = overdue.map(([address, { mac }]) => ({ address, mac }));
     for (const { address } of addresses) this.#unacknowledged.delete(address);
-    /** `loss` is the sequence number of this withdrawal. */
+    // `loss` is the sequence number of this withdrawal.
     this.#post({ type: "lost", loss: this.#table.markLost(addresses), addresses });
     return true;
   }

@@ -65,7 +65,7 @@ export class DetectorRunner {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
     this.#addresses = [...new Set(addresses)].filter((address) => address !== "");
-    /** A target whose `node` is "" is the gateway. */
+    // A target whose `node` is "" is the gateway.
     this.#peers = new Set(targets.flatMap((target) => (target.node === "" ? [] : interfaceMacs(target))));
     this.#step({ type: "plan", plan }, now);
   }

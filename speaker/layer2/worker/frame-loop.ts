@@ -166,7 +166,7 @@ export class FrameLoop {
    * reply.
    */
   #readBacklog(): void {
-    /** "gaps" counts the stalls. */
+    // "gaps" counts the stalls.
     this.#counters.add("gaps");
     this.#conflicts.beginBacklog();
     this.#sockets.readBacklog(this.#frameHandler);
@@ -219,11 +219,11 @@ export class FrameLoop {
     // Confirm each version (generation) of the table to the main thread.
     for (const generation of inbox.generations) this.#post({ type: "applied", generation });
     this.#announce(inbox.announceRequests);
-    if (inbox.probes.length > 0) {
-      this.#table.addProbes(inbox.probes);
+    if (inbox.addressProbeRequests.length > 0) {
+      this.#table.addProbes(inbox.addressProbeRequests);
       this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
-      this.#groups.step(this.#now, inbox.probes.length);
-      this.#sender.probe(inbox.probes, this.#now);
+      this.#groups.step(this.#now, inbox.addressProbeRequests.length);
+      this.#sender.probe(inbox.addressProbeRequests, this.#now);
     }
   }
 
@@ -310,7 +310,7 @@ export class FrameLoop {
    * Other hosts' announcements are posted before the failure detector runs, so that the main thread learns that an
    * address has already been taken over before it learns that the previous node failed.
    */
-  #runTimers(isDrained: boolean): void {
+  #runTimers(hasReadAllFrames: boolean): void {
     const announced = this.#announcements.take();
     if (announced.length > 0) this.#post({ type: "announced", entries: announced });
     if (this.#probeReplies.length > 0) {
@@ -318,7 +318,7 @@ export class FrameLoop {
       this.#probeReplies = [];
     }
     if (this.#conflicts.tick(this.#now)) this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
-    const mayCountLosses = isDrained && mayReply(this.#fence);
+    const mayCountLosses = hasReadAllFrames && mayReply(this.#fence);
     // A receive queue may have overflowed during the delay, and a dropped reply must not count as a loss.
     if (mayCountLosses && this.#detector.isLate(this.#now)) this.#checkDrops();
     const detectorAt = this.#detector.tick(this.#now, mayCountLosses);

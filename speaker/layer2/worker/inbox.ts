@@ -25,7 +25,7 @@ export class Inbox {
    */
   readonly announceRequests: AnnounceRequest[] = [];
   /** One-off checks of whether any host, or a particular one, replies for an address. */
-  readonly probes: ProbeRequest[] = [];
+  readonly addressProbeRequests: ProbeRequest[] = [];
   /** After a stall the worker stops replying, which is called a fence. These are the numbers of the fences to lift. */
   readonly resumedFences: number[] = [];
 
@@ -60,7 +60,7 @@ export class Inbox {
         return;
       }
       case "probe":
-        this.probes.push(message);
+        this.addressProbeRequests.push(message);
         return;
       case "resume":
         this.resumedFences.push(message.fence);

@@ -33,7 +33,7 @@ export class ObservedAnnouncements {
     // soon gives up, so the main thread must know which MAC announced last.
     if (last !== undefined && last.mac === entry.mac && now - last.atMs < DEDUPLICATE_MS) return;
     if (!this.#limiter.tryAcquire(entry.address, "announcement", isPeer, now)) {
-      /** This counter is for frames that a rate limit kept from being reported to the main thread. */
+      // This counter is for frames that a rate limit kept from being reported to the main thread.
       this.#counters.add("heard-not-told");
       return;
     }

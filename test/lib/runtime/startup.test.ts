@@ -9,7 +9,7 @@ function program(overrides: Partial<StartupSteps>) {
   const done: string[] = [];
   const steps: StartupSteps = {
     preflight: async () => [],
-    join: () => void done.push("join"),
+    startWork: () => void done.push("join"),
     notReady: () => undefined,
     listen: async () => void done.push("listen"),
     ...overrides,

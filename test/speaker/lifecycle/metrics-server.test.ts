@@ -35,7 +35,7 @@ test("keeps running, emits a pod event every fifty minutes, and serves metrics o
         return () => {};
       },
     },
-    onServed: served.resolve,
+    onListening: served.resolve,
   });
   for (let minute = 1; minute <= 51; minute++) {
     const retry = await waits.promise;

@@ -30,10 +30,8 @@ export function runHolderRole(context: ElectionContext): void {
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
-    /**
-     * The record's epoch (write counter) went backwards, so etcd was restored. Rewrite the record with a new highest
-     * epoch. The reason "taken-back" says that this node reasserts an address that it already had.
-     */
+    // The record's epoch (write counter) went backwards, so etcd was restored. Rewrite the record with a new highest
+    // epoch. The reason "taken-back" says that this node reasserts an address that it already had.
     claimAddress(context, state.announcing, "taken-back");
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }

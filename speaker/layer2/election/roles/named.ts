@@ -48,7 +48,7 @@ export function runNamedRole(context: ElectionContext): void {
     (usable) => usable.interface === record.interface && usable.mac === record.mac,
   );
   if (recordedInterface === undefined) {
-    /** Rewrite the record with an interface that is still usable. */
+    // Rewrite the record with an interface that is still usable.
     claimAddress(context, iface, "interface-changed");
     return;
   }

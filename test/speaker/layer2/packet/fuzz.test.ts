@@ -13,7 +13,7 @@ import {
   replyBytes,
   respond,
 } from "../../../../speaker/layer2/frames/responder.ts";
-import { type ArpDrop, decodeArp, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
+import { type ArpDropReason, decodeArp, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
 import { decodeEthernet, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
 import { type NdDrop, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
 import { decodeNd, encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
@@ -34,7 +34,7 @@ import {
   recordedFrames,
 } from "./fuzz.ts";
 
-const ARP_DROPS: Record<ArpDrop, true> = {
+const ARP_DROPS: Record<ArpDropReason, true> = {
   "arp-short": true,
   "arp-hardware-type": true,
   "arp-protocol-type": true,
