@@ -1,5 +1,6 @@
 /**
- * Runs the tests in stages, each of which is one command:
+ * Runs a suite of tests. A suite consists of stages, such as types or lint, and each stage runs as a child process.
+ * The suites are:
  * - `test.ts check`: types, lint and unit tests.
  * - `test.ts test`: also the default end-to-end tests.
  * - `test.ts test NUMBER`: also one slice (a numbered subset) of the extended end-to-end tests.

@@ -116,8 +116,8 @@ export function parseInterfaces(text: string): readonly SpeakerInterface[] {
 
 /**
  * Parses one published interface. Unknown fields from newer versions are ignored, and an interface without a valid name
- * or MAC is dropped. Other nodes build liveness probes from the published MAC and IP addresses, so these are validated
- * here instead of trusting the writer of the Lease.
+ * or MAC is dropped. Other nodes build failure detection probes from the published MAC and IP addresses, so these are
+ * validated here instead of trusting the writer of the Lease.
  */
 function parseInterface(raw: Json): SpeakerInterface | undefined {
   const entry = asObject(raw);

@@ -62,7 +62,7 @@ export interface Holder {
   readonly interface: string;
   /**
    * The MAC of `interface`, as six lower-case hex pairs. An invalid MAC is parsed as "", so that other nodes send no
-   * liveness probes to it.
+   * failure detection probes to it.
    */
   readonly mac: string;
   /**

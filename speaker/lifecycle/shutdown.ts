@@ -54,11 +54,11 @@ export type ShutdownState =
 /**
  * Shutdown progress reported by the heartbeat:
  * - "leaving": the Lease was marked as leaving.
- * - "handed-over": the Lease was passed to the next process on this node. No address has moved to another node.
+ * - "lease-transferred": the Lease was passed to the next process on this node. No address has moved to another node.
  * - "successor-acting": that process has renewed the Lease.
  * - "ended": the heartbeat has nothing left to do.
  */
-export type LeaseEvent = "leaving" | "handed-over" | "successor-acting" | "ended";
+export type LeaseEvent = "leaving" | "lease-transferred" | "successor-acting" | "ended";
 
 /**
  * - "lease-given": the next process on this node has taken over.
@@ -104,7 +104,7 @@ export function advanceShutdown<State extends Lifecycle>(
   if (shutdown === undefined) return inputs.shutdownRequested ? beginShutdown(state, now, effects) : state;
   switch (shutdown.kind) {
     case "requested":
-      if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
+      if (inputs.events.includes("lease-transferred")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
       if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < HEARTBEAT_REPORT_TIMEOUT_MS) return state;
       // A process that never acted holds nothing, and may not even have started renewing the Lease.
@@ -121,7 +121,7 @@ export function advanceShutdown<State extends Lifecycle>(
     case "handing-over":
       // A new process started waiting after the Lease was marked as leaving, and now has the Lease. Other nodes that
       // see this take no addresses over, so stop handing over too.
-      if (inputs.events.includes("handed-over")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
+      if (inputs.events.includes("lease-transferred")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
       if (!inputs.allHandedOver()) return exitIfOverdue(state, shutdown.sinceMs, now, effects);
       effects.push({ type: "heartbeat", input: "release" });

@@ -48,7 +48,7 @@ import type {
   Alarm,
   DetectorEffect,
   DetectorInput,
-  LivenessReply,
+  DetectorReply,
   SegmentPlan,
   TargetPlan,
   WatchPlan,
@@ -115,7 +115,7 @@ export function stepDetector(state: DetectorState, input: DetectorInput, now: nu
       );
       break;
     case "heard":
-      for (const reply of input.replies) onLivenessReply(step, reply);
+      for (const reply of input.replies) onDetectorReply(step, reply);
       for (const alarm of input.alarms) onAlarm(step, alarm);
       break;
     case "gap":
@@ -292,7 +292,7 @@ function probeNodeAddress(step: StepContext, key: string): void {
  * A reply only counts if it comes from the target's MAC, since a switch or another kernel may reply for a dead holder.
  * Any host that replies for the gateway's address is taken to be the gateway.
  */
-function onLivenessReply(step: StepContext, reply: LivenessReply): void {
+function onDetectorReply(step: StepContext, reply: DetectorReply): void {
   let [isFromPeer, isForSuspectTarget] = [false, false];
   for (const target of step.targets.values()) {
     if (target.segment.interface !== reply.interface) continue;

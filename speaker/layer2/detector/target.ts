@@ -11,7 +11,7 @@
  * - A verdict is the finding that the target is unresponsive: `gone` (nothing replies), `silent` (only its kernel
  *   replies) or `addresses` (only some VIPs get no reply).
  */
-import type { LivenessProbe, ProbeKind, SegmentPlan, TargetPlan, VerdictKind } from "./types.ts";
+import type { DetectorProbe, ProbeKind, SegmentPlan, TargetPlan, VerdictKind } from "./types.ts";
 
 /**
  * The probe interval while the target is healthy. Probes rotate through its VIPs, so each VIP is probed once a minute
@@ -214,7 +214,7 @@ export function startProbe(
   address: string,
   isBroadcast: boolean,
   now: number,
-): LivenessProbe {
+): DetectorProbe {
   const kept = target.pending.length < MAX_PENDING_PROBES ? target.pending : target.pending.slice(1);
   target.pending = [...kept, { address, kind, sentMs: now, isLost: false }];
   const isIpv6 = address.includes(":");

@@ -70,7 +70,7 @@ export interface TargetPlan {
 export type ProbeKind = "vip" | "node";
 
 /** A probe to send: an ARP request for IPv4, a neighbour solicitation for IPv6. */
-export interface LivenessProbe {
+export interface DetectorProbe {
   readonly interface: string;
   /** The address to resolve: a VIP or the target's own address. */
   readonly address: string;
@@ -86,7 +86,7 @@ export interface LivenessProbe {
 }
 
 /** An ARP reply or solicited neighbour advertisement received in response to one of this node's probes. */
-export interface LivenessReply {
+export interface DetectorReply {
   readonly interface: string;
   readonly address: string;
   readonly mac: string;
@@ -102,7 +102,7 @@ export interface Alarm {
 export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
   /** The replies and alarms received in one iteration of the worker thread's loop. Comes before `tick`. */
-  | { readonly type: "heard"; readonly replies: readonly LivenessReply[]; readonly alarms: readonly Alarm[] }
+  | { readonly type: "heard"; readonly replies: readonly DetectorReply[]; readonly alarms: readonly Alarm[] }
   /**
    * Received frames may have been missed, because a receive queue overflowed, or because this process did not run for a
    * while and its worker thread then stopped replying. Pending probes prove nothing and must not count as lost.
@@ -150,7 +150,7 @@ export interface Verdict {
 }
 
 export type DetectorEffect =
-  | { readonly type: "send-probe"; readonly probe: LivenessProbe }
+  | { readonly type: "send-probe"; readonly probe: DetectorProbe }
   | { readonly type: "verdict"; readonly verdict: Verdict }
   /**
    * A target replies again after a verdict or a long absence, so it may have missed announcements. `node` is "" for the
@@ -161,7 +161,7 @@ export type DetectorEffect =
    * A probe for a VIP was meant for the unresponsive target, but a different node replied instead, so that node has
    * already taken the VIP over. Unlike the "heard" input, this effect reports that single reply to the caller.
    */
-  | ({ readonly type: "heard"; readonly how: "instead" } & LivenessReply)
+  | ({ readonly type: "heard"; readonly how: "instead" } & DetectorReply)
   /**
    * Reports the interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since
    * the last reply. Reported on the first reply and on each change.

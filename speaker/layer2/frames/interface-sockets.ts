@@ -85,7 +85,7 @@ export interface ReconcileResult {
 
 /**
  * The counters for frames that are not replies. A correction is a neighbour advertisement that fixes an outdated MAC in
- * an ICMPv6 redirect from this node's kernel. Liveness frames are the probes that check whether other nodes are up.
+ * an ICMPv6 redirect from this node's kernel. "liveness-sent" counts the probes that check whether other nodes are up.
  */
 export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 

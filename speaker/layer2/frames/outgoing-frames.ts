@@ -3,7 +3,7 @@ import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatMac } from "../../../lib/address/mac.ts";
 import { multicastMac, solicitedNodeGroup } from "../../../lib/address/ndp.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
-import type { LivenessProbe } from "../detector/types.ts";
+import type { DetectorProbe } from "../detector/types.ts";
 import { encodeArp } from "../packet/arp.ts";
 import { BROADCAST_MAC, ETHER_TYPE_ARP, ETHER_TYPE_IPV6, encodeEthernet } from "../packet/ethernet.ts";
 import { ALL_NODES, encodeNd } from "../packet/ndp-codec.ts";
@@ -103,7 +103,7 @@ export function writeProbe(
  * link-layer option (RFC 4861 section 4.3), sent to the target's link-local address or to all nodes. It is never sent
  * to the probed Service address, because the target's kernel would forward it.
  */
-export function writeLivenessProbe(probe: LivenessProbe, mac: string, out: Uint8Array, offset: number): number {
+export function writeDetectorProbe(probe: DetectorProbe, mac: string, out: Uint8Array, offset: number): number {
   // `probe.mac` and `probe.destination` are the target's MAC and link-local address, or "" to send to all hosts.
   const { address, source } = probe;
   if (address.includes(":")) {

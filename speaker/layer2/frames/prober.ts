@@ -67,10 +67,10 @@ export interface ProbeReply {
   readonly interface: string;
   readonly mac: string;
   /**
-   * The frame replies to one of the liveness probes that this node sends separately to other nodes. Those are sometimes
-   * broadcast, so any host may have replied, and the frame does not count for a unicast probe.
+   * The frame replies to a probe of the failure detector, which continuously checks that other nodes are up. Those are
+   * sometimes broadcast, so any host may have replied, and the frame does not count for a unicast probe.
    */
-  readonly isLivenessReply: boolean;
+  readonly isDetectorReply: boolean;
 }
 
 /** Requests and replies are batched per loop iteration, so that a step makes one pass over the probes. */
@@ -135,7 +135,7 @@ function startProbes(state: ProberState, requests: readonly ProbeRequest[], now:
 
 function applyReplies(state: ProberState, answers: readonly ProbeReply[], now: number): ProberStep {
   const allMacs = groupMacs(answers);
-  const macsForUnicast = groupMacs(answers.filter(({ isLivenessReply }) => !isLivenessReply));
+  const macsForUnicast = groupMacs(answers.filter(({ isDetectorReply }) => !isDetectorReply));
   const probes = new Map(state.probes);
   for (const probe of state.probes.values()) {
     const macs = (probe.to === undefined ? allMacs : macsForUnicast).get(`${probe.interface} ${probe.address}`);

@@ -186,7 +186,7 @@ export interface AddressClaim {
    * The frame replies to a request with a sender address, such as the probes with which this node checks that its peers
    * are alive. Duplicate address probes have none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
    */
-  readonly isLivenessReply: boolean;
+  readonly isDetectorReply: boolean;
 }
 
 /**
@@ -212,14 +212,15 @@ function detectArpClaim(index: AddressIndex, bytes: Uint8Array, offset: number, 
   const indexed = findV4(index, bytes, offset + (isProbe ? ARP_TARGET_IP_OFFSET : ARP_SENDER_IP_OFFSET));
   if (indexed === undefined) return undefined;
   const isUnicast = ((bytes[offset - ETHERNET_HEADER_BYTES] as number) & 1) === 0;
-  // Duplicate address probes are broadcast. A unicast one is a liveness check from a node without an IPv4 address.
+  // Duplicate address probes are broadcast. A unicast one is a failure detection probe from a node without an IPv4
+  // address.
   if (isProbe && isUnicast) return undefined;
   const mac = macText(bytes, offset + ARP_SENDER_MAC_OFFSET);
-  if (isProbe) return { indexed, mac, how: "probe", isLivenessReply: false };
+  if (isProbe) return { indexed, mac, how: "probe", isDetectorReply: false };
   // A unicast reply responds to a request. Any other use of the sender field announces the address.
   const isReply = read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REPLY && isUnicast;
-  const isLivenessReply = isReply && !isZero(bytes, offset + ARP_TARGET_IP_OFFSET, 4);
-  return { indexed, mac, how: isReply ? "answer" : "announcement", isLivenessReply };
+  const isDetectorReply = isReply && !isZero(bytes, offset + ARP_TARGET_IP_OFFSET, 4);
+  return { indexed, mac, how: isReply ? "answer" : "announcement", isDetectorReply };
 }
 
 function detectNdClaim(index: AddressIndex, bytes: Uint8Array, offset: number, end: number): AddressClaim | undefined {
@@ -230,11 +231,11 @@ function detectNdClaim(index: AddressIndex, bytes: Uint8Array, offset: number, e
   const indexed = findV6(index, bytes, icmpOffset + ND_TARGET_OFFSET);
   if (indexed === undefined || validateNd(bytes, offset, end) !== undefined) return undefined;
   const sourceOffset = offset - ETHERNET_HEADER_BYTES + ETHERNET_SOURCE_OFFSET;
-  if (!isAdvertisement) return { indexed, mac: macText(bytes, sourceOffset), how: "probe", isLivenessReply: false };
+  if (!isAdvertisement) return { indexed, mac: macText(bytes, sourceOffset), how: "probe", isDetectorReply: false };
   const optionOffset = findLinkLayerOption(bytes, offset, TARGET_LINK_LAYER);
   const solicited = ((bytes[icmpOffset + ND_FLAGS_OFFSET] as number) & FLAG_SOLICITED) !== 0;
   const mac = macText(bytes, optionOffset < 0 ? sourceOffset : optionOffset);
-  return { indexed, mac, how: solicited ? "answer" : "announcement", isLivenessReply: solicited };
+  return { indexed, mac, how: solicited ? "answer" : "announcement", isDetectorReply: solicited };
 }
 
 /** A broadcast or multicast request for an indexed address. */

@@ -32,8 +32,9 @@ export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "
       ];
     case "renewed":
       return [{ type: "lease", input: { type: "renewed", resourceVersion: event.resourceVersion } }];
-    case "leaving":
     case "handed-over":
+      return [{ type: "lease-event", event: "lease-transferred" }];
+    case "leaving":
     case "successor-acting":
     case "ended":
       return [{ type: "lease-event", event: event.type }];

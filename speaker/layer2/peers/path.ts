@@ -1,6 +1,6 @@
 /**
- * The map key of a path: another node as reached through one local interface. The results of liveness probes always
- * apply to a path and not to the whole node, so that one failed interface does not affect addresses on another.
+ * The map key of a path: another node as reached through one local interface. The results of failure detection probes
+ * always apply to a path and not to the whole node, so that one failed interface does not affect addresses on another.
  */
 export function pathKey(node: string, ownInterface: string): string {
   return `${node} ${ownInterface}`;

@@ -9,14 +9,14 @@ import type {
   Alarm,
   DetectorEffect,
   DetectorInput,
-  LivenessProbe,
-  LivenessReply,
+  DetectorProbe,
+  DetectorReply,
   WatchPlan,
 } from "../detector/types.ts";
 import type { Counters } from "../frames/counters.ts";
 import type { InterfaceSockets, OutgoingFrame } from "../frames/interface-sockets.ts";
 import type { FromWorker } from "../frames/messages.ts";
-import { writeLivenessProbe } from "../frames/outgoing-frames.ts";
+import { writeDetectorProbe } from "../frames/outgoing-frames.ts";
 import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /** Further alarms in the same loop iteration add no information. */
@@ -33,7 +33,7 @@ export class DetectorRunner {
   #addresses: readonly string[] = [];
   #peers: ReadonlySet<string> = new Set();
   /** Bounded by the frames of one loop iteration, and by MAX_ALARMS_PER_ITERATION. */
-  #replies: LivenessReply[] = [];
+  #replies: DetectorReply[] = [];
   #alarms: Alarm[] = [];
 
   constructor(sockets: InterfaceSockets, counters: Counters, post: (message: FromWorker) => void) {
@@ -70,7 +70,7 @@ export class DetectorRunner {
     this.#step({ type: "plan", plan }, now);
   }
 
-  onReply(reply: LivenessReply): void {
+  onReply(reply: DetectorReply): void {
     this.#replies.push(reply);
   }
 
@@ -145,7 +145,7 @@ export class DetectorRunner {
   }
 }
 
-function toOutgoingFrame(probe: LivenessProbe): OutgoingFrame {
-  const write = (mac: string, out: Uint8Array, offset: number) => writeLivenessProbe(probe, mac, out, offset);
+function toOutgoingFrame(probe: DetectorProbe): OutgoingFrame {
+  const write = (mac: string, out: Uint8Array, offset: number) => writeDetectorProbe(probe, mac, out, offset);
   return { interface: probe.interface, family: probe.address.includes(":") ? 6 : 4, write };
 }

@@ -287,15 +287,15 @@ export class FrameLoop {
    * "heard-not-told" those of them that a rate limit kept from the main thread.
    */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
-    // `isLivenessReply` marks a reply to one of the failure detector's probes.
-    const { indexed, mac, how, isLivenessReply } = claim;
+    // `isDetectorReply` marks a reply to one of the failure detector's probes.
+    const { indexed, mac, how, isDetectorReply } = claim;
     if (this.#sockets.isOwnMac(mac)) {
       this.#counters.add("own-frame");
       return;
     }
     const { address } = indexed;
     const observed = { address, interface: iface.name, mac };
-    if (how !== "probe") this.#probeReplies.push({ ...observed, isLivenessReply });
+    if (how !== "probe") this.#probeReplies.push({ ...observed, isDetectorReply });
     if (how === "answer") this.#detector.onReply(observed);
     const isHeld = indexed.interfaces.length > 0;
     const isPeer = this.#detector.isPeer(mac);

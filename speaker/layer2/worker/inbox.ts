@@ -15,7 +15,7 @@ export class Inbox {
   table: Message<"table"> | undefined;
   /** The interfaces and addresses on which to observe other hosts' announcements. */
   listen: Message<"listen"> | undefined;
-  /** The hosts (other nodes and gateways) that the failure detector keeps probing for liveness. */
+  /** The hosts (other nodes and gateways) that the failure detector keeps probing. */
   watch: Message<"watch"> | undefined;
   stop = false;
   /** The version numbers of all tables received. The worker confirms each, even if its table was replaced. */

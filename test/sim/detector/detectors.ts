@@ -8,8 +8,8 @@ import { createDetector, type DetectorState, stepDetector } from "../../../speak
 import type {
   Alarm,
   DetectorEffect,
-  LivenessProbe,
-  LivenessReply,
+  DetectorProbe,
+  DetectorReply,
   SegmentPlan,
   Verdict,
 } from "../../../speaker/layer2/detector/types.ts";
@@ -42,7 +42,7 @@ class DetectorNode {
   readonly name: string;
   detector: DetectorState = createDetector();
   readonly times: Readonly<Record<Kind, number[]>> = { sent: [], asked: [], toAll: [] };
-  answers: LivenessReply[] = [];
+  answers: DetectorReply[] = [];
   alarms: Alarm[] = [];
   isDead = false;
   serial = 0;
@@ -141,7 +141,7 @@ export class Detectors {
     this.verdicts.push({ by: one.name, atMs: this.timeline.now, verdict: effect.verdict });
   }
 
-  #ask(from: DetectorNode, { address, mac }: LivenessProbe): void {
+  #ask(from: DetectorNode, { address, mac }: DetectorProbe): void {
     const at = this.timeline.now;
     from.times.sent.push(at);
     const receivers = mac === "" ? [...this.#nodes.values()].filter((one) => one !== from) : [this.#ofMac.get(mac)];

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { createDetector, stepDetector } from "../../../speaker/layer2/detector/detector.ts";
-import type { DetectorInput, LivenessProbe } from "../../../speaker/layer2/detector/types.ts";
+import type { DetectorInput, DetectorProbe } from "../../../speaker/layer2/detector/types.ts";
 import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
@@ -80,7 +80,7 @@ class Segment {
     );
   }
 
-  #ask(from: string, { address, mac }: LivenessProbe, answer: (mac: string) => void): void {
+  #ask(from: string, { address, mac }: DetectorProbe, answer: (mac: string) => void): void {
     const to = this.#ofMac.get(mac) ?? "";
     const about = address === addressOf(to) || address === linkLocalOf(to) ? "nodes" : "services";
     this.#count("sent", about, from);
@@ -94,7 +94,7 @@ class Segment {
   }
 }
 
-function replyTo({ address }: LivenessProbe, mac: string): DetectorInput {
+function replyTo({ address }: DetectorProbe, mac: string): DetectorInput {
   return { type: "heard", replies: [{ interface: INTERFACE, address, mac }], alarms: [] };
 }
 

@@ -269,8 +269,8 @@ longTest("20 % frame loss moves nothing in five minutes", () => {
 longTest("with nine nodes, each sends and receives about thirty probes a second", () => {
   const { cluster } = settledCluster({ nodes: 9, addresses: 60 });
   const asked = new Map<string, number>();
-  const ask = cluster.network.sendLivenessProbe.bind(cluster.network);
-  cluster.network.sendLivenessProbe = (from, probe, arrive) => {
+  const ask = cluster.network.sendDetectorProbe.bind(cluster.network);
+  cluster.network.sendDetectorProbe = (from, probe, arrive) => {
     asked.set(from, (asked.get(from) ?? 0) + 1);
     asked.set(`to ${probe.mac}`, (asked.get(`to ${probe.mac}`) ?? 0) + 1);
     ask(from, probe, arrive);

@@ -16,7 +16,7 @@ export interface SimDetectorOptions {
   readonly networks: ReadonlyMap<string, SimNetwork>;
   readonly mutation: Mutation;
   readonly post: (message: FromWorker) => void;
-  readonly onReply: (iface: string, address: string, mac: string, isLivenessReply: boolean) => void;
+  readonly onReply: (iface: string, address: string, mac: string, isDetectorReply: boolean) => void;
 }
 
 export class SimDetector {
@@ -42,7 +42,7 @@ export class SimDetector {
         const { probe } = effect;
         networks
           .get(probe.interface)
-          ?.sendLivenessProbe(node, probe, (mac) => onReply(probe.interface, probe.address, mac, true));
+          ?.sendDetectorProbe(node, probe, (mac) => onReply(probe.interface, probe.address, mac, true));
       } else if (effect.type !== "verdict") post(effect);
       else post({ type: "verdict", ...(mutation.verdict?.(effect.verdict) ?? effect.verdict) });
     }

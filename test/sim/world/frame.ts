@@ -8,7 +8,7 @@ export interface ClaimFrame {
   readonly address: string;
   readonly mac: string;
   /** Whether it replies to the failure detector rather than to a probe before a claim. */
-  readonly isLivenessReply?: boolean;
+  readonly isDetectorReply?: boolean;
 }
 
 interface RequestFrame extends Requester {

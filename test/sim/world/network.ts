@@ -1,5 +1,5 @@
 /** The simulated switch: which hosts can reach each other, and which frames are lost, duplicated or delayed. */
-import type { LivenessProbe } from "../../../speaker/layer2/detector/types.ts";
+import type { DetectorProbe } from "../../../speaker/layer2/detector/types.ts";
 import type { AnnouncementForm } from "../../../speaker/layer2/frames/outgoing-frames.ts";
 import type { Requester } from "./frame.ts";
 import type { SimHost } from "./host.ts";
@@ -211,7 +211,7 @@ export class SimNetwork {
   }
 
   /** Sends a probe from the failure detector. */
-  sendLivenessProbe(from: string, probe: LivenessProbe, arrive: (mac: string) => void): void {
+  sendDetectorProbe(from: string, probe: DetectorProbe, arrive: (mac: string) => void): void {
     const { address, mac } = probe;
     this.#note(from, "asks", address, mac);
     if (mac === "" && this.#suppress(from, address, arrive)) return;

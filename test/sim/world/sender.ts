@@ -18,7 +18,7 @@ export interface SenderOptions {
   /** Whether frames may currently be sent for the address. */
   readonly isAnnouncing: (address: string) => boolean;
   readonly onViolation: (message: string) => void;
-  readonly onReply: (iface: string, address: string, mac: string, isLivenessReply: boolean) => void;
+  readonly onReply: (iface: string, address: string, mac: string, isDetectorReply: boolean) => void;
 }
 
 export class SimSender {

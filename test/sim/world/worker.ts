@@ -53,7 +53,7 @@ export class SimWorker {
     this.node = options.node;
     this.#fence = createFence(options.timeline.now);
     const onReply = (on: string, address: string, mac: string, toQuestion: boolean): void =>
-      this.#receive({ type: "answer", iface: on, address, mac, isLivenessReply: toQuestion });
+      this.#receive({ type: "answer", iface: on, address, mac, isDetectorReply: toQuestion });
     this.#detector = new SimDetector({ ...options, onReply });
     this.#sender = new SimSender({ ...options, onReply, isAnnouncing: (address) => this.isAnnouncing(address) });
     for (const network of options.networks.values()) network.workers.add(this);
@@ -241,9 +241,9 @@ export class SimWorker {
     }
   }
 
-  #onClaim({ iface, address, mac, type, isLivenessReply = false }: ClaimFrame): void {
+  #onClaim({ iface, address, mac, type, isDetectorReply = false }: ClaimFrame): void {
     const { timeline, post } = this.#options;
-    this.#sender.probe({ type: "answers", answers: [{ address, interface: iface, mac, isLivenessReply }] });
+    this.#sender.probe({ type: "answers", answers: [{ address, interface: iface, mac, isDetectorReply }] });
     this.received.record(type, address, this.#options.networks.get(iface)?.nodeOf(mac) ?? "", timeline.now);
     const isPeer = this.#peers.has(mac);
     if (this.#held.has(address))

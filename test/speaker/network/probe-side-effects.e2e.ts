@@ -3,7 +3,7 @@
  * root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { writeLivenessProbe } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import { writeDetectorProbe } from "../../../speaker/layer2/frames/outgoing-frames.ts";
 import { frameOf, setUpNetwork, tearDownNetwork, testHost, VIP6 } from "./harness.ts";
 import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, run, sleep } from "./namespaces.ts";
 
@@ -28,7 +28,7 @@ afterAll(tearDownNetwork);
 async function typesAfterProbing(destination: string): Promise<readonly string[]> {
   const source = linkLocalOf(CLIENT_NS, "eth0");
   const probe = { interface: "eth0", address: VIP6, mac: NODE_MAC, destination, source };
-  const question = frameOf((out) => writeLivenessProbe(probe, CLIENT_MAC, out, 0));
+  const question = frameOf((out) => writeDetectorProbe(probe, CLIENT_MAC, out, 0));
   const from = testHost.messages.length;
   for (let count = 0; count < QUESTIONS; count++) {
     testHost.send(question);

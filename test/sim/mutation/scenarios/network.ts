@@ -50,8 +50,8 @@ export const lossyLink: MutationScenario = (mutation) => {
 export const manyNodes: MutationScenario = (mutation) => {
   const { cluster } = settledCluster({ mutation, nodes: 9, addresses: 60 });
   const probeCounts = new Map<string, number>();
-  const ask = cluster.network.sendLivenessProbe.bind(cluster.network);
-  cluster.network.sendLivenessProbe = (from, probe, arrive) => {
+  const ask = cluster.network.sendDetectorProbe.bind(cluster.network);
+  cluster.network.sendDetectorProbe = (from, probe, arrive) => {
     for (const key of [from, `holder ${probe.mac}`]) probeCounts.set(key, (probeCounts.get(key) ?? 0) + 1);
     ask(from, probe, arrive);
   };

@@ -126,8 +126,8 @@ export const manyAlarms: MutationScenario = (mutation) => {
   const { cluster } = settledCluster({ mutation, nodes: 12, addresses: 60, hosts: false });
   const { network } = cluster;
   const probeCounts = new Map<string, number>();
-  const ask = network.sendLivenessProbe.bind(network);
-  network.sendLivenessProbe = (from, probe, arrive) => {
+  const ask = network.sendDetectorProbe.bind(network);
+  network.sendDetectorProbe = (from, probe, arrive) => {
     for (const key of [from, `holder ${probe.mac}`]) probeCounts.set(key, (probeCounts.get(key) ?? 0) + 1);
     ask(from, probe, arrive);
   };

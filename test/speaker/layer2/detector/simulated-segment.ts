@@ -5,7 +5,7 @@ import type {
   Alarm,
   DetectorEffect,
   DetectorInput,
-  LivenessProbe,
+  DetectorProbe,
   TargetPlan,
   Verdict,
   WatchPlan,
@@ -32,7 +32,7 @@ interface Arrival {
 export class SimulatedSegment {
   now = 1_000;
   state: DetectorState = createDetector();
-  readonly probes: { readonly at: number; readonly probe: LivenessProbe }[] = [];
+  readonly probes: { readonly at: number; readonly probe: DetectorProbe }[] = [];
   readonly reports: {
     readonly at: number;
     readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
@@ -42,14 +42,14 @@ export class SimulatedSegment {
   /** Each connectivity report, with its time. */
   readonly connectivityReports: { readonly at: number; readonly hears: boolean }[] = [];
   /** Returns the MAC that replies to a probe, or undefined for no reply. */
-  answer: (probe: LivenessProbe) => string | undefined;
+  answer: (probe: DetectorProbe) => string | undefined;
   loss = 0;
   delayMs = 0.3;
   #wakeAt: number | undefined;
   #arrivals: Arrival[] = [];
   readonly #random: Random;
 
-  constructor(random: Random, answer: (probe: LivenessProbe) => string | undefined) {
+  constructor(random: Random, answer: (probe: DetectorProbe) => string | undefined) {
     this.#random = random;
     this.answer = answer;
   }
@@ -136,7 +136,7 @@ export function createSegment(
       ) ?? ""
     );
   };
-  const answer = (probe: LivenessProbe): string | undefined => {
+  const answer = (probe: DetectorProbe): string | undefined => {
     const owner = ownerOf(probe.address);
     return owner === "" || silent.has(owner) || silent.has(probe.address) ? undefined : macOf(owner);
   };

@@ -16,7 +16,7 @@ const answer = (address: string, mac: string, name = "eth0", toQuestion = false)
   address,
   interface: name,
   mac,
-  isLivenessReply: toQuestion,
+  isDetectorReply: toQuestion,
 });
 
 /** Applies the inputs at their times, follows `wakeAt` between them, and returns every effect with its time. */

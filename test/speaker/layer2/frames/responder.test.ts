@@ -3,7 +3,7 @@ import { buildIndex } from "../../../../speaker/layer2/frames/address-index.ts";
 import { createMacSet } from "../../../../speaker/layer2/frames/mac-set.ts";
 import {
   writeAnnouncement,
-  writeLivenessProbe,
+  writeDetectorProbe,
   writeProbe,
 } from "../../../../speaker/layer2/frames/outgoing-frames.ts";
 import { detectClaim, MAX_REPLY_BYTES, replyBytes, respond } from "../../../../speaker/layer2/frames/responder.ts";
@@ -115,7 +115,7 @@ describe("the responder", () => {
     for (const destination of ["fe80::ff:fe00:c", "ff02::1"]) {
       const asked = { interface: "eth0", address: "2001:db8::20", mac: ME, source: "fe80::ff:fe00:a", destination };
       const question = new Uint8Array(100);
-      const bytes = question.subarray(0, writeLivenessProbe(asked, A, question, 0));
+      const bytes = question.subarray(0, writeDetectorProbe(asked, A, question, 0));
       const { outcome, reply } = answer(of(A), eth0, bytes);
       expect(outcome).toBe("na-reply-bare");
       expect(decodeNd(reply, 14, reply.length)).toMatchObject({ value: { solicited: true, override: true } });
@@ -190,7 +190,7 @@ describe("observing other hosts' frames", () => {
     const asked = { interface: "eth0", address: "192.0.2.20", source: "0.0.0.0", destination: "" };
     const outcomes = [ME, ""].map((mac) => {
       const out = new Uint8Array(100);
-      const bytes = out.subarray(0, writeLivenessProbe({ ...asked, mac }, A, out, 0));
+      const bytes = out.subarray(0, writeDetectorProbe({ ...asked, mac }, A, out, 0));
       return [answer(HELD, eth0, bytes).outcome, detectClaim(HELD, bytes, 0, bytes.length)?.how];
     });
     expect(outcomes).toEqual([
@@ -204,14 +204,14 @@ describe("observing other hosts' frames", () => {
       const out = new Uint8Array(100);
       const { outcome, reply } = answer(HELD, eth0, out.subarray(0, write(out)));
       const listened = buildIndex({ entries: [], listened: [address], probed: [], lost: NONE }).index;
-      return [outcome, detectClaim(listened, reply, 0, reply.length)?.isLivenessReply];
+      return [outcome, detectClaim(listened, reply, 0, reply.length)?.isDetectorReply];
     };
     const v4 = { interface: "eth0", address: "192.0.2.20", mac: ME, source: "192.0.2.9", destination: "" };
     const v6 = { ...v4, address: "2001:db8::20", source: "fe80::9", destination: "fe80::ff:fe00:c" };
     expect(heard(v4.address, (out) => writeProbe(v4.address, A, out, 0, ME))).toEqual(["arp-reply", false]);
-    expect(heard(v4.address, (out) => writeLivenessProbe(v4, A, out, 0))).toEqual(["arp-reply", true]);
+    expect(heard(v4.address, (out) => writeDetectorProbe(v4, A, out, 0))).toEqual(["arp-reply", true]);
     expect(heard(v6.address, (out) => writeProbe(v6.address, A, out, 0, ME))).toEqual(["na-reply", false]);
-    expect(heard(v6.address, (out) => writeLivenessProbe(v6, A, out, 0))).toEqual(["na-reply", true]);
+    expect(heard(v6.address, (out) => writeDetectorProbe(v6, A, out, 0))).toEqual(["na-reply", true]);
   });
 
   test("attributes an advertisement without a link-layer option to its Ethernet source", () => {

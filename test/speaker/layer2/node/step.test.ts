@@ -131,7 +131,7 @@ describe("messages to the worker", () => {
 
 describe("shutdown", () => {
   const shutdown = on(HOLDING.state, HOLDING.now + 1, { type: "shutdown" });
-  const event = (name: "leaving" | "handed-over" | "successor-acting" | "ended"): SpeakerInput => ({
+  const event = (name: "leaving" | "lease-transferred" | "successor-acting" | "ended"): SpeakerInput => ({
     type: "lease-event",
     event: name,
   });
@@ -181,7 +181,7 @@ describe("shutdown", () => {
   });
 
   test("keeps replying for a second after the next instance becomes active, and writes nothing", () => {
-    const given = on(shutdown.state, HOLDING.now + 2, event("handed-over"));
+    const given = on(shutdown.state, HOLDING.now + 2, event("lease-transferred"));
     // A process that has handed over its Lease does not take over addresses either.
     expect(given.state.view.shutdownRequested).toBe(true);
     const acting = on(given.state, HOLDING.now + 300, event("successor-acting"), event("ended"));
@@ -195,7 +195,7 @@ describe("shutdown", () => {
 
   test("gives everything to a next instance that appears after the leaving mark", () => {
     const marked = on(shutdown.state, HOLDING.now + 2, event("leaving"));
-    const given = on(marked.state, HOLDING.now + 600, event("handed-over"));
+    const given = on(marked.state, HOLDING.now + 600, event("lease-transferred"));
     const acting = on(given.state, HOLDING.now + 700, event("successor-acting"), event("ended"));
     const late = on(acting.state, HOLDING.now + 1_600, { type: "tick" });
     expect([given.effects, acting.effects, late.effects]).toEqual([[], [], []]);
