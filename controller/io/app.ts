@@ -174,7 +174,7 @@ export class App {
     this.#working = true;
     this.#options.log.info(
       { services: this.#watches.services.list().length, virtualips: this.#watches.vips.list().length },
-      "active",
+      "Started reconciling as leader",
     );
     // Builds the allocation state from the caches and starts reconciling. `end` discards that state.
     this.#controller.begin();

@@ -76,7 +76,7 @@ export function addCommonFlags(
     .addOption(
       new Option(
         "--startup-socket <name>",
-        "Name of the startup probe's socket, unique to the pod (downward API: metadata.uid). If empty, the startup checks are skipped",
+        "Name of the startup probe's socket, unique to the pod (downward API: metadata.uid). If empty, the program starts without first checking its permissions and the CRDs",
       )
         .env(STARTUP_SOCKET_VARIABLE)
         .default(""),

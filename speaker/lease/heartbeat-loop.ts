@@ -121,7 +121,7 @@ class HeartbeatLoop implements Heartbeat {
   #emit(event: HeartbeatEvent): void {
     const { log, api } = this.#options;
     if (event.type === "pulse-lost") api.closeConnections();
-    if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "heartbeat");
+    if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "Node Lease state changed");
     this.#options.onEvent(event);
   }
 
