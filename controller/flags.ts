@@ -40,7 +40,7 @@ export function controllerCommand(): Command {
     .addOption(
       new Option(
         "--probe-free-addresses <true|false>",
-        "If true, speakers probe free pool addresses to detect other hosts using them. Disable it if your network treats this as a scan",
+        "If true, speakers send ARP or NDP requests for free pool addresses to detect other hosts using them. Disable it if your network treats this as a scan",
       )
         .env("BERTH_PROBE_FREE_ADDRESSES")
         .default(true)

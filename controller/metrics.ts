@@ -19,7 +19,7 @@ export const addressCollisions = counter(
  */
 export const addressesReleased = counter(
   "berth_addresses_released_total",
-  "Addresses freed for reuse, by cause: released (the holder confirmed that it stopped announcing), node-gone (its Node was deleted) or lease-expired (its Lease expired)",
+  "Addresses freed for reuse, by cause: released (the holder confirmed that it stopped announcing), node-gone (the holder's Node was deleted) or lease-expired (the holder's Lease expired)",
   ["because"],
 );
 export const eventsDropped = counter(

@@ -152,10 +152,10 @@ spec:
                 priority:
                   type: integer
                   description: >-
-                    Order in which pools are tried: lowest value first, unset last. The first pool also owns any
-                    overlapping addresses. At equal priority, a pool with autoAssign false precedes a larger pool
-                    containing it, so its addresses are not assigned automatically. Remaining ties go to pools
-                    restricted to certain namespaces or Services, then by name.
+                    Order in which pools are tried: lowest value first, unset last. If several pools contain an address,
+                    only the first can assign it. Ties are broken by three rules, in order. A pool with autoAssign false
+                    comes before a larger pool that contains it. A pool restricted to certain namespaces or Services
+                    comes before an unrestricted pool. The rest are sorted by name.
                   format: int32
                   minimum: 1
                 namespaces:
@@ -242,7 +242,7 @@ spec:
                             message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
                 quota:
                   type: integer
-                  description: Maximum number of addresses from this pool per namespace. A shared address counts once.
+                  description: Maximum addresses from this pool per namespace. An address shared by Services counts once.
                   format: int32
                   minimum: 1
                 sharing:
@@ -315,8 +315,8 @@ spec:
                       description: >-
                         Node selectors, each with a weight. A node scores the sum of the weights whose selectors match
                         it. An address moves to the highest-scoring node once that node has been able to announce it for
-                        30 seconds without interruption. Each such move doubles that address's wait, up to one hour. The
-                        wait resets after two hours without such a move.
+                        30 seconds without interruption. Each such move doubles this delay for that address, up to one
+                        hour. The delay returns to 30 seconds after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:

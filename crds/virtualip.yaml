@@ -250,8 +250,8 @@ spec:
                       description: >-
                         Node selectors, each with a weight. A node scores the sum of the weights whose selectors match
                         it. An address moves to the highest-scoring node once that node has been able to announce it for
-                        30 seconds without interruption. Each such move doubles that address's wait, up to one hour. The
-                        wait resets after two hours without such a move.
+                        30 seconds without interruption. Each such move doubles this delay for that address, up to one
+                        hour. The delay returns to 30 seconds after two hours without such a move.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:

@@ -47,7 +47,7 @@ const outcomeCounter = counter("berth_reconcile_total", "Reconciles, by work que
 const reconcileDuration = histogram("berth_reconcile_seconds", "Duration of one reconcile.", ["queue"]);
 const queueWaitDuration = histogram(
   "berth_queue_wait_seconds",
-  "Time a reconcile was queued, excluding scheduled delay.",
+  "Time from when a reconcile was due until it started.",
   ["queue"],
 );
 const depthGauge = gauge("berth_queue_depth", "Reconciles waiting for a worker.", ["queue"]);

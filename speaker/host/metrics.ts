@@ -10,5 +10,5 @@ export const uplinkLostInterfaces = gauge(
 );
 export const gatewaysEverRepliedGauge = gauge(
   "berth_speaker_uplinks_known",
-  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). Only these can be reported as having lost their gateway",
+  "Interfaces whose default gateway has replied to a ping from this process (--uplink-check). A gateway that never replied is not treated as lost",
 );

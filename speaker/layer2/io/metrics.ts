@@ -15,7 +15,7 @@ export const addressesContested = gauge(
 );
 export const highestEpoch = gauge(
   "berth_speaker_epoch_max",
-  "Highest status.holder.epoch among the addresses announced by this node. An address's epoch increases whenever a node claims it or gives it up",
+  "Highest status.holder.epoch among the VirtualIPs that this node announces. The epoch rises whenever a node becomes or stops being the holder",
 );
 export const moves = counter("berth_speaker_moves_total", "Addresses that moved to this node, by reason", ["reason"]);
 export const failoverSeconds = histogram(
@@ -36,7 +36,7 @@ export const recordCalls = counter(
 );
 export const fences = counter(
   "berth_speaker_fences_total",
-  "Times this speaker stopped replying to ARP and NDP because one of its threads stalled and its addresses might have moved, by reason",
+  "Times this speaker stopped replying to ARP and NDP because one of its threads had hung, so another node might have taken over, by reason",
   ["reason"],
 );
 export const actingGauge = gauge(
@@ -50,7 +50,7 @@ export const isolated = gauge(
 /** Counts the peers that declared this running node dead, took over its addresses, and have not replied to it since. */
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
-  "Other nodes to which the network path seems broken: they mistook this node for dead, and do not reply to its ARP or NDP probes",
+  "Other nodes to which the network path seems broken: they wrongly declared this node dead, and do not reply to this node's ARP or NDP probes",
 );
 export const wirelessInterfaces = gauge(
   "berth_speaker_wireless_interfaces",
