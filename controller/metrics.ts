@@ -13,10 +13,7 @@ export const addressCollisions = counter(
   "berth_address_taken_total",
   "Allocations rejected by the API server because the VirtualIP already exists",
 );
-/**
- * An address is reused only once its holder no longer announces it. The label says how that is known: the holder gave
- * the address up, its Node is gone, or the Lease of Berth's agent on that node expired.
- */
+/** An address is reused only once its holder no longer announces it. The label `because` says how that is known. */
 export const addressesReleased = counter(
   "berth_addresses_released_total",
   "Addresses freed for reuse, by cause: released (the holder confirmed that it stopped announcing), node-gone (the holder's Node was deleted) or lease-expired (the holder's Lease expired)",

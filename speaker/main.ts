@@ -103,8 +103,8 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     await frames.close();
   }, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
-  // `notReady` returns why this process cannot yet replace the previous one on this node. The pod's startup probe
-  // reads the progress from `startupSocket`, and passes only after the last step.
+  // `notReady` returns why this process cannot yet replace the previous one on this node. The pod's startup probe asks
+  // on `startupSocket` whether all of these steps have finished.
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...common, tryPacketSocket }),
     startWork: () => watches.start(),
@@ -122,9 +122,9 @@ async function openPorts(options: SpeakerFlags, speaker: Layer2Speaker, api: Kub
 }
 
 /**
- * Starts the heartbeat once the previous process's Lease is known. That Lease may list lost uplinks (interfaces whose
- * gateway stopped replying), which `watchUplink` posts to the main loop. setImmediate lets the loop process them first,
- * so that the first Lease write does not report them as working.
+ * Starts the heartbeat once the previous process's Lease is known. That Lease may list lost uplinks, which are
+ * interfaces whose gateway stopped replying. `watchUplink` posts that list to the main loop. setImmediate lets the loop
+ * process the list first, so that the first Lease write does not report those uplinks as working.
  */
 function startHeartbeat(
   speaker: Layer2Speaker,
@@ -146,8 +146,8 @@ function startHostMonitors(speaker: Layer2Speaker, log: Logger): ProxyMonitor {
 }
 
 /**
- * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it is too recent for the node
- * to have rebooted.
+ * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it was renewed so recently
+ * that the node cannot have rebooted since.
  */
 function wasProxyReady(speaker: Layer2Speaker): boolean {
   const { node, peerLeases } = speaker.state;

@@ -22,7 +22,7 @@ import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
  */
 export type WatchEvent =
   | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
-  /** `NodeObjectInfo` is the parts of a Node object that affect announcing, such as its labels and readiness. */
+  /** `NodeObjectInfo` has the fields of a Node that affect announcing, such as its labels and readiness. */
   | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
   | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
   | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
@@ -107,8 +107,8 @@ export function createWatches(options: WatchOptions): Watches {
 }
 
 /**
- * Watches the speakers' Leases and the controller's. The controller's Lease is cached as a string: its annotation that
- * lists the addresses to be allocated next.
+ * Watches the Leases of the speakers and of the controller. Of the controller's Lease, only one string is cached: the
+ * annotation that lists the addresses to be allocated next.
  */
 function createLeaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
   /** The node of each Lease, needed once the object has been deleted. Bounded by the number of Leases. */

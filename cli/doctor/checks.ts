@@ -168,7 +168,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
     const preInstallMessage = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
     return {
       isGood: false,
-      /** Passing `true` (isRepeated) forces a warning. Without it, a writer that Berth does not recognise gets none. */
+      /** `true` says that the status was overwritten repeatedly. Otherwise an unknown writer would get no message. */
       message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : preInstallMessage}`,
     };
   });
@@ -176,7 +176,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 
 /** Reports pools with ranges that no node has an interface for. Addresses in those ranges are never announced. */
 function checkPools(snapshot: Snapshot): readonly Finding[] {
-  // The interfaces of all nodes, as their speakers publish them.
+  // Each speaker publishes its node's interfaces in its Lease.
   const nodeInterfaces = listNodesWithSpeakers(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   return snapshot.context.allocations.allocator.pools.map(({ name, owned, l2, problems }) => {
     // `owned` is the set of all addresses in the pool, and `runs` splits a set into contiguous ranges.
@@ -199,8 +199,9 @@ function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
     const isolatedInterfaces = Object.entries(nodeInfo.connectivity).flatMap(([name, hasConnectivity]) =>
       hasConnectivity ? [] : [name],
     );
-    // `uplinkLost` lists interfaces whose gateway has stopped replying. `kernelOwnedAddresses` lists Service addresses
-    // for which the node's kernel replies by itself, even when another node announces them.
+    // `uplinkLost` lists the interfaces whose gateway has stopped replying. `kernelOwnedAddresses` lists the Service
+    // addresses that the node's kernel treats as its own. It replies to ARP and NDP for them even if another node
+    // announces them.
     const problems = [
       /** `proxyReady` is false while kube-proxy on the node fails its health check. */
       ...(nodeInfo.proxyReady ? [] : [KUBE_PROXY_NOT_READY]),

@@ -10,7 +10,7 @@ export interface Workloads {
   readonly daemonSets: readonly Json[];
   readonly deployments: readonly Json[];
   readonly pods: readonly Json[];
-  /** The Warning events of their namespace. */
+  /** The Warning events in Berth's namespace. */
   readonly warnings: readonly Json[];
 }
 

@@ -1,7 +1,9 @@
 /**
- * `kubectl berth explain ADDRESS`: which Services use an address, and which node (its holder) announces it. The result
- * is a chain of checks. Each check is a link with a label (`what`), a state ("open" means a warning or information) and
- * possibly a remedy (`wayOut`). A `vip` is the VirtualIP object that records an assigned address.
+ * `kubectl berth explain ADDRESS`: which Services use an address, and which node (its holder) announces it. A `vip` is
+ * the VirtualIP object that records an assigned address.
+ *
+ * The result is a chain of checks, each called a link. A link has a label (`what`), a state and possibly a remedy
+ * (`wayOut`). The state "open" means a warning or information.
  */
 
 import { type Owner, ownerOf } from "../../controller/allocation/allocations.ts";
@@ -19,6 +21,8 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   // The controller's allocation state (the pools, and which addresses are in use), rebuilt from the cluster's objects.
   const { allocations } = snapshot.context;
   const owner = ownerOf(allocations, ip);
+  // Warns if an assigned address is no longer in its pool, or if the cluster itself uses it, as a ClusterIP for
+  // example.
   const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;
   const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), usageLink(owner)];
   const subject = `Address ${formatIp(ip)}`;

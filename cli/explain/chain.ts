@@ -10,8 +10,8 @@ export interface Link {
   /** What the check found, as lines of output. */
   readonly lines: readonly string[];
   /**
-   * The remedy. If it is absent, a "broken" link gives the remedy in its first line, and an "open" link needs no
-   * action.
+   * The remedy. A "broken" link without this field gives its remedy in the first of `lines`. An "open" link without
+   * this field needs no action.
    */
   readonly wayOut?: string;
 }

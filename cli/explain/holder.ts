@@ -39,7 +39,7 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const { holder } = vip;
-  // An empty node name means that no node holds the address. `holder.reason` is why the address last changed nodes.
+  // An empty node name means that no node holds the address.
   const currentHolder = holder === undefined || holder.node === "" ? undefined : holder;
   const drained = new Set(snapshot.nodes.filter(isDrained).map(({ meta }) => meta.name));
   const labelNode = (node: string): string => (drained.has(node) ? `${node} (drained)` : node);
@@ -47,6 +47,7 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const excludedByReason = Map.groupBy(excluded, (exclusion) => exclusion.reason);
   // The VirtualIP's `status.holder` may still name a node that has stopped announcing.
   const isWithdrawn = vip.conditions.some(({ type, status }) => type === "Announced" && status === "False");
+  // `currentHolder.reason` says why the address last moved.
   const lines = [
     currentHolder === undefined || isWithdrawn
       ? "not announced by any node"
@@ -117,8 +118,8 @@ export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: str
 }
 
 /**
- * Returns the eligible nodes, most preferred first (`ordered`), and the other nodes with a reason each (`excluded`). It
- * ranks them as the speakers do, using the pool's node and interface restrictions (`vip.l2`).
+ * Ranks the nodes as the speakers do, applying the pool's node and interface restrictions (`vip.l2`). `ordered` lists
+ * the eligible nodes, most preferred first. `excluded` lists the other nodes, each with a reason.
  */
 function rankNodes(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof rankCandidates> {
   const ip = parseIp(vip.address);

@@ -39,7 +39,8 @@ function describeAvailability(
   const restriction = ruleProblem(context, service, poolSpace.pool);
   if (restriction !== undefined) return restriction.message;
   const perFamily = familiesOf(service).map((family: Family) => {
-    // `owned` is all of the pool's addresses, free or not, except those that an overlapping pool takes.
+    // `owned` has the addresses that belong to this pool, free or not. Where two pools overlap, only one of them owns
+    // the shared addresses.
     if (poolSpace.pool.owned[family] === undefined) return `no IPv${family} addresses`;
     const free = size(poolSpace.free[family]);
     return free === 0n

@@ -1,10 +1,10 @@
 /**
  * `kubectl berth explain svc/NAME`: why a Service has or lacks an address, and why that address may not be announced.
  *
- * The result is a chain of checks. Each check is a link with a label (`what`), a state ("open" means a warning or
- * information) and possibly a remedy (`wayOut`). A `vip` is the VirtualIP object that records an assigned address, and
- * its holder is the node that announces it. The `snapshot` holds the objects read from the cluster, and its `context`
- * has the pools and allocated addresses in the form that the controller's code uses.
+ * The result is a chain of checks, called links. In a link, `what` is the label and `wayOut` is the remedy. The state
+ * "open" marks a warning or information. A `vip` is the VirtualIP object that records an assigned address, and its
+ * holder is the node that announces the address. The `snapshot` contains the objects read from the cluster. Its
+ * `context` has the pools and allocated addresses in the form that the controller's code uses.
  */
 
 import { vipsOfService } from "../../controller/allocation/allocations.ts";
@@ -113,7 +113,7 @@ function addressLink({ context }: Snapshot, service: Service): Link {
   };
 }
 
-/** Returns a link only for an address that is no longer in its pool or that the cluster itself uses. */
+/** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example for a node. */
 export function warningLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
   const warning = addressWarning(vip, context);
   if (warning === undefined) return undefined;
@@ -135,7 +135,7 @@ function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readon
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
   const line = `"${ingressWriter}" set the address to ${joinWithLimit(addresses, 8)}`;
-  // Passing true treats the overwrite as repeated, so that even an unrecognised program gets a remedy.
+  // `true` says that the status was overwritten repeatedly. Otherwise an unknown program would get no remedy.
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
 }
 

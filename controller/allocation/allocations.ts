@@ -1,11 +1,11 @@
 /**
- * The allocation state: which addresses are in use, and by which Services. An address is in use if it has a VirtualIP
- * (the custom resource for one allocated address, named after that address), if a Service's status lists it (a
- * "claim"), or if its VirtualIP is being created.
+ * The allocation state: which addresses are in use, and by which Services. A VirtualIP is the custom resource for one
+ * allocated address and is named after that address. A Service "claims" each address that its status lists. An address
+ * is in use if it has a VirtualIP, if its VirtualIP is being created, or if a Service claims it.
  *
- * A "sharing key" is an annotation value that lets Services use the same address. An address is "quarantined" when it
- * is withheld for a while because a foreign host (one outside the cluster) uses it. `key` is a Service's
- * `namespace/name`.
+ * A "sharing key" is an annotation value that lets Services use the same address. A "foreign host" is a host outside
+ * the cluster. An address is "quarantined" when it is withheld for a while because a foreign host uses it. `key` is a
+ * Service's `namespace/name`.
  *
  * The state covers the whole cluster, so it is mutated in place. It uses no clock: the same updates give the same
  * state.
@@ -60,8 +60,8 @@ export interface Allocations {
    */
   readonly vipsByForeignMac: NameIndex;
   /**
-   * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a speaker, Berth's agent on each node, probed a
-   * free address and got no reply. This rules out proxy ARP there, since a proxy would reply for every address.
+   * The pools in which proxy ARP is ruled out, as `pool/IPv4` or `pool/IPv6`. Berth's agents on the nodes probe free
+   * addresses with ARP or NDP. A proxy would reply for every address, so one unanswered probe shows that there is none.
    */
   poolsWithUnansweredProbe: ReadonlySet<string>;
   /**
@@ -191,7 +191,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
 export function setService(allocations: Allocations, key: string, service: Service | undefined): boolean {
   const before = allocations.claimsByService.get(key) ?? [];
   const ips = service === undefined ? [] : claimedIps(service);
-  // Berth lists the addresses that it wrote to the status in the message of the Service's AddressAssigned condition.
+  // When Berth writes addresses to the status, it also lists them in the AddressAssigned condition's message.
   const addressesInCondition = service === undefined ? [] : publishedAddresses(service);
   const names = ips.map(virtualIpName);
   for (const name of before) {
@@ -338,7 +338,6 @@ function syncAllocators(allocations: Allocations, name: string): boolean {
 
 function trackIfOutsidePool(allocations: Allocations, vip: VirtualIP): void {
   const ip = ipOfVipName(vip.meta.name);
-  // A pool's "space" is the allocator's entry for it: the pool and its free addresses.
   const pool = findPoolSpace(allocations.allocator, vip.pool)?.pool;
   if (ip === undefined || pool === undefined) return;
   if (!hasAddress(pool, ip)) allocations.poolUsage.get(vip.pool)?.outsidePool.add(vip.meta.name);

@@ -3,9 +3,9 @@
  * the pool of an address, allocating and releasing are O(log n) in the number of address ranges, whatever the size of
  * the pools.
  *
- * An `ActivePool` is an IPPool with overlaps resolved: `owned` is its addresses that no earlier pool has. Its
- * `allocatable` set also leaves out Service CIDRs and reserved addresses, such as those of nodes. An empty
- * `IntervalSet` is `undefined`.
+ * An `ActivePool` is an IPPool with overlaps resolved. An address that several IPPools list is `owned` by only one of
+ * them. A pool's `allocatable` addresses are those that it owns, minus Service CIDRs and reserved addresses such as
+ * those of nodes. An empty `IntervalSet` is `undefined`.
  */
 import type { Family, Ip } from "../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
@@ -21,8 +21,8 @@ export interface PoolSpace {
 
 export interface Allocator {
   /**
-   * In allocation order: the order in which the pools are tried by default. No address is in two pools. Bounded by the
-   * number of IPPools.
+   * The pools, in the order in which they are tried by default. No address is in two pools. Bounded by the number of
+   * IPPools.
    */
   readonly pools: readonly ActivePool[];
   /** The free addresses of each pool, by its index in `pools`. */
@@ -40,10 +40,12 @@ export interface PoolOrder {
   /** The pools that the Service lists and may use, in its order. Empty if it lists none. */
   readonly indexes: readonly number[];
   /**
-   * For a Service that lists no pools: those to try, in the order of `Allocator.pools`. If set, `indexes` is ignored.
+   * Set only if the Service lists no pools. It then replaces `indexes`, and its pools are tried in the default order.
    */
   readonly indexSet: BitSet | undefined;
-  /** The Service lists the pools itself, so each family uses the first of them that has a free address. */
+  /**
+   * True if the Service lists the pools itself. Each family then uses the first listed pool that has a free address.
+   */
   readonly isUserOrder: boolean;
   /** Caches the subsets of this order that Services with particular labels may use. */
   readonly byLabels?: LabelCache;
@@ -139,8 +141,8 @@ export function isFree(allocator: Allocator, ip: Ip): boolean {
 
 /**
  * Chooses a free address for each family that has one, trying the pools in the given order. `remainingQuota` returns
- * how many more addresses the Service may get from a pool, not counting its current addresses of the given families,
- * which it is about to give up.
+ * how many more addresses the Service may get from a pool. It must not count the Service's current addresses of the
+ * given families, because the new addresses replace them.
  *
  * One pool that covers all families is preferred to a separate pool for each, because the IPv4 and IPv6 ranges of one
  * pool are meant to be used together. If the user listed the pools, each family simply uses the first pool that has a

@@ -8,13 +8,13 @@ export interface Versioned {
   readonly meta: { readonly resourceVersion: string };
 }
 
-/** The state of an object according to this process's own write or read, which the watch has not delivered yet. */
+/** The state of an object as the API server returned it to this process, before the watch has delivered that state. */
 interface Assumption<T> {
   /** undefined: the object is gone. */
   readonly object: T | undefined;
   /**
-   * The resourceVersion of the cached object when the assumption was made, or undefined if there was no object. Any
-   * other version in the cache ends the assumption, unless it is provably older than our write.
+   * The resourceVersion of the cached object when the assumption was made, or undefined if there was no object. The
+   * assumption is dropped when the watch delivers a different version, unless that version is older than our write.
    */
   readonly basedOn: string | undefined;
   readonly sinceMs: number;

@@ -8,14 +8,14 @@ export function createBitSet(members: Iterable<number>, size: number): BitSet {
   return words;
 }
 
-/** Returns a copy of the set with the member toggled. The copy costs one bit per possible member. */
+/** Returns a copy of the set with the member toggled. The whole bit array is copied. */
 export function withBitFlipped(set: BitSet, member: number): BitSet {
   const words = new Uint32Array(set);
   words[member >> 5] = (words[member >> 5] ?? 0) ^ (1 << (member & 31));
   return words;
 }
 
-/** Yields the members of both sets in ascending order. */
+/** Yields the numbers that are in both sets, in ascending order. */
 export function* intersection(left: BitSet, right: BitSet): Iterable<number> {
   for (let word = 0; word < left.length; word++) {
     let bits = (left[word] ?? 0) & (right[word] ?? 0);

@@ -1,7 +1,7 @@
 /**
- * Finds out which foreign host (a host outside the cluster) uses the address of a VirtualIP, the custom resource for
- * one allocated address. The speakers, Berth's agents on the nodes, detect such hosts and report them in its
- * conditions.
+ * Finds out which foreign host uses the address of a VirtualIP. A foreign host is a host outside the cluster, and a
+ * VirtualIP is the custom resource for one allocated address. The speakers, Berth's agents on the nodes, detect such
+ * hosts and report them in the VirtualIP's conditions.
  */
 import { findCondition } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -18,8 +18,8 @@ export function reportedForeignMac(vip: VirtualIP): string | undefined {
 }
 
 /**
- * The MAC of the foreign host, or "" if there is none. If the address is quarantined (withheld from Services because of
- * that host), the MAC comes from the quarantine entry, and otherwise from the Conflict condition.
+ * The MAC of the foreign host, or "" if there is none. Berth may have quarantined the address, that is, withheld it
+ * from Services because of that host. The MAC then comes from the quarantine entry instead of the Conflict condition.
  */
 export function knownForeignMac(vip: VirtualIP | undefined): string {
   if (vip === undefined) return "";

@@ -24,15 +24,15 @@ const MAX_RANGES = 64;
 const MAX_ANNOTATION_BYTES = 16_384;
 
 /**
- * Lists the free addresses, and also those that are withheld because a foreign host uses them. Some of the latter are
- * quarantined, which means withheld until a set time. Probing them shows whether the host is still there before they
- * become free again.
+ * Lists the free addresses, and also those that are withheld because a foreign host uses them. A withheld address is
+ * either reserved, or quarantined until a set time. Probing it shows whether the host is still there before the address
+ * becomes free again.
  */
 export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, "allocator" | "poolUsage">): string {
   const all = allocator.pools.flatMap((pool): readonly NextAddresses[] => {
     if (pool.deleting) return [];
     const free = findPoolSpace(allocator, pool.name)?.free;
-    // Reserved addresses are never allocated. One has a MAC if it is reserved because a foreign host replied for it.
+    // Reserved addresses are never allocated. `mac` is set on those that are reserved because a foreign host replied.
     const foreign = pool.reserved.filter(({ mac }) => mac !== undefined).map(({ ip }) => ip);
     const quarantined = [...(poolUsage.get(pool.name)?.quarantined ?? [])].flatMap((name) => ipOfVipName(name) ?? []);
     const rangesOf = (family: Family) => {

@@ -4,8 +4,8 @@
  * one of its pools contains it.
  *
  * While Berth has no address for the Service, it lists the prior entries in a note at the end of its AddressAssigned
- * condition's message, such as " (before: 10.0.0.5)". Entries that are not in the note were added later. They are
- * removed, because taking them over would let a status edit bypass the pool's access rules and quota.
+ * condition's message, such as " (before: 10.0.0.5)". A status entry that is not in the note was added later, so Berth
+ * removes it. Taking it over would let a user bypass the pool's access rules and quota by editing the status.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition } from "../../lib/model/conditions.ts";
@@ -15,9 +15,9 @@ import { byteLength, MESSAGE_MAX_BYTES } from "../../lib/model/text.ts";
 import { ASSIGNED_CONDITION, listedIps, prependPublishedIps, publishedIps } from "./published.ts";
 
 /**
- * The list can be long, since the load balancer of k3s writes an address of every node to the status. If the note would
- * exceed this size, it says "many" instead. No entry is removed then, because prior entries can no longer be
- * distinguished from later ones.
+ * A Service can have many prior entries, since the load balancer of k3s writes an address of every node to the status.
+ * If the note would exceed this size, it says "many" instead. Berth then removes no entry, because it cannot
+ * distinguish prior entries from later ones.
  */
 const MAX_NOTE_BYTES = 2_048;
 /** The space left for the text that explains why the Service has no address, so that the note after it always fits. */
@@ -30,9 +30,8 @@ const NOTE_PATTERN = / \(before: ([^()]+)\)$/;
 export function priorEntries(service: Service): readonly Ingress[] {
   const condition = findCondition(service.conditions, ASSIGNED_CONDITION);
   if (condition === undefined) return service.ingress;
-  // True means that Berth has written its own addresses, which replaced all prior entries. It also lists them in the
-  // condition's message (`publishedIps`). A message without any has been edited, so proceed as if there were no
-  // condition.
+  // True means that Berth has replaced all prior entries with its own addresses. Berth always lists those addresses in
+  // the condition's message. If the message lists none, it has been edited, and the condition is ignored.
   if (condition.status === "True") return publishedIps(service).length === 0 ? service.ingress : [];
   const noted = NOTE_PATTERN.exec(condition.message)?.[1];
   if (noted === undefined) return [];

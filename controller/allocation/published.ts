@@ -20,8 +20,9 @@ export interface PublishedAddress {
   readonly ip: Ip;
   readonly pool: string;
   /**
-   * A user requests a different address by setting the annotation `berth.dev/renumber` to a new value. This is the
-   * value that this address fulfils: "" if none, or if an older version of Berth wrote the message.
+   * A user requests a different address by setting the annotation `berth.dev/renumber` to a new value. This field holds
+   * the value of the last request that was fulfilled. It is "" if there was none, or if an older version of Berth wrote
+   * the message.
    */
   readonly renumber: string;
   /**
@@ -49,8 +50,8 @@ function formatPublishedAddress({ ip, pool, renumber, hasSharingConflict }: Publ
 
 /**
  * Explains why a `berth.dev/renumber` request is not fulfilled yet. The text follows the addresses in the message,
- * where `isRenumberPending` looks for it. The address's VirtualIP object also stores the last fulfilled value of the
- * annotation, but this text takes precedence, so editing that object cannot cancel a pending request.
+ * where `isRenumberPending` looks for it. While the text is there, the request counts as pending even if the address's
+ * VirtualIP object lists it as fulfilled. Editing that object therefore cannot cancel a request.
  */
 export function formatRenumberPending(renumber: string, cause: string): string {
   return `berth.dev/renumber ${encodeNote(renumber)} waits: ${cause}`;
@@ -67,9 +68,7 @@ function encodeNote(text: string): string {
   return encoded.replaceAll("(", "%28").replaceAll(")", "%29");
 }
 
-/**
- * Returns "" for text that Berth cannot have written, or that is longer than the VirtualIP CRD allows for this value.
- */
+/** Returns "" if Berth cannot have written the text, or if it is too long to be stored in a VirtualIP. */
 function decodeNote(encoded: string): string {
   try {
     const text = decodeURIComponent(encoded);

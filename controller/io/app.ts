@@ -159,8 +159,8 @@ export class App {
         // server restart can fail too.
         this.#watches.retryNow();
         return;
-      // Neither event needs action. "pulse-lost": a Lease request got no response, and the leader election has already
-      // closed the connections and will retry. "ended": the leader election has finished shutting down.
+      // Neither event needs action. "pulse-lost" means that a Lease request got no response. The leader election has
+      // already closed the connections and will retry. "ended" means that the leader election has shut down.
       case "pulse-lost":
       case "ended":
         return;

@@ -133,7 +133,7 @@ export class ClusterState {
   }
 
   onService(key: string): void {
-    // If the watch only echoes our own write, the reconcile that made it has already taken it into account.
+    // An event that only echoes our own write needs no reconcile: the reconcile that wrote has seen the result.
     const isEcho = this.services.isConfirmed(key);
     this.#refreshService(key);
     if (isEcho) return;
@@ -148,8 +148,8 @@ export class ClusterState {
     const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
     const claimed = this.allocations.claims.get(name)?.keys() ?? [];
     const affected = new Set([...inVip, ...claimed]);
-    // Skip the Service if it is alone on the address and this event only reflects its own reconcile's write (`creator`
-    // is the Service whose reconcile is creating the VirtualIP), unless a foreign host uses the address.
+    // `creator` is the Service whose reconcile is creating the VirtualIP. Skip a Service that is alone on the address
+    // if its own reconcile caused this event. Never skip it while a foreign host uses the address.
     const creator = this.allocations.creating.get(name)?.key;
     const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
     if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
@@ -225,7 +225,7 @@ export class ClusterState {
     if (pool !== undefined) this.#deps.enqueue(`pool:${pool.name}`);
   }
 
-  /** Periodic: expires own writes that the watch never confirmed, and addresses that were reserved temporarily. */
+  /** Call it periodically. Forgets our writes that the watch never confirmed, and ends expired reservations. */
   sweep(now: number): void {
     if (this.#reservedSource.needsRefresh()) this.#invalidateAllocator();
     for (const key of this.services.expire(now)) this.onService(key);
@@ -241,7 +241,7 @@ export class ClusterState {
   #rebuildAllocator(): void {
     this.#isAllocatorStale = false;
     const before = vipsWithoutPool(this.allocations);
-    // Node agents ARP-probe free addresses. Proxy ARP would reply to all, so one unanswered probe rules it out.
+    // Node agents probe free addresses by ARP. One unanswered probe proves that no host does proxy ARP for the pool.
     this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
     const { reserved, unknownSubnets } = this.#reservedSource.read((ip) =>
       isProxyRuledOut(this.allocations, this.pools, ip),
@@ -302,8 +302,8 @@ export class ClusterState {
     for (const name of [...before, ...after]) {
       if (before.includes(name) && after.includes(name)) continue;
       this.enqueuePoolOf(name);
-      // The other Services on this address may report a sharing conflict with this one, which may have left the
-      // VirtualIP by now.
+      // The other Services on this address may be reporting a sharing conflict with this Service, which may no longer
+      // use the address.
       this.#enqueueServicesOf(name, key);
       if (!before.includes(name)) this.#enqueueRequesters(name);
       // An empty VirtualIP may have been kept only because of this Service's claim.
@@ -312,8 +312,8 @@ export class ClusterState {
   }
 
   /**
-   * Records the Service's sharing properties and enqueues the Services on its addresses if they changed. Watching the
-   * VirtualIP is not enough for that, since it has each Service's ports but not its selector.
+   * Records the Service's sharing properties. If they changed, enqueues all Services on its addresses. The VirtualIP
+   * watch would miss some changes, since a VirtualIP lists each Service's ports but not its selector.
    */
   #refreshSharer(key: string): void {
     const service = this.services.get(key);
@@ -340,7 +340,7 @@ export class ClusterState {
     if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
     // Enqueue the remaining Services here, since `onVip` may skip the watch event as an echo of our own write.
     if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
-    // If one MAC now replies for enough addresses to suggest proxy ARP, the conflicts on all of them are re-evaluated.
+    // Once a foreign host replies for enough addresses to suggest proxy ARP, re-evaluate the conflict on each of them.
     for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
     if (freed || before === undefined) this.enqueuePoolOf(name);
     if (before === undefined || servicesChanged(before, vip)) this.#enqueueRequesters(name);

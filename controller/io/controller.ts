@@ -163,13 +163,13 @@ export class Controller {
   }
 
   /**
-   * The annotations for the controller's Lease. Undefined while this process is inactive, which keeps those of the
-   * previous leader.
+   * The annotations for the controller's Lease. Returns undefined while this process is inactive, so that the previous
+   * leader's annotations stay in place.
    */
   leaseAnnotations(probeFreeAddresses = true): Readonly<Record<string, string>> | undefined {
     if (!this.#active) return undefined;
-    // The annotation lists the free addresses that the speakers should probe for other hosts. To disable probing,
-    // publish an empty list: it replaces an earlier leader's list, and speakers of every version understand it.
+    // The annotation lists free addresses, which the speakers probe to see whether another host uses them. An empty
+    // list disables probing. It replaces an earlier leader's list, and speakers of every version understand it.
     return {
       [NEXT_ADDRESSES_ANNOTATION]: probeFreeAddresses
         ? formatNextAddresses(this.#cluster.planContext().allocations)
@@ -198,7 +198,8 @@ export class Controller {
       for (const name of this.#cluster.allocations.vips.keys())
         this.#updateVipReminders(name, this.#cluster.vips.get(name));
     }
-    // "address:" reminders are about the allocation of an address, and "vip:" reminders about announcing it.
+    // Reminders with the key prefix "address:" are about allocating an address. Those with "vip:" are about announcing
+    // it.
     this.#reminders.replaceAll("address:", addressReminders(this.#cluster.planContext(), now));
     for (const { key, reminder } of this.#reminders.takeDue(now)) this.#emitReminder(key, reminder);
   }
@@ -226,8 +227,9 @@ export class Controller {
   }
 
   /**
-   * Besides the keys of objects there are two signals: "freed" (an address or quota may have become available) retries
-   * pending Services a few at a time, and "waiting" (pools or namespace labels changed) retries all of them.
+   * A key names an object or is one of two signals. "freed" means that an address or quota may have become available,
+   * and retries pending Services a few at a time. "waiting" means that pools or namespace labels changed, and retries
+   * all pending Services.
    */
   async reconcile(key: string): Promise<Outcome> {
     if (!this.#executorDeps.isLeader()) return DONE;
@@ -274,9 +276,9 @@ export class Controller {
       ? { key, createdAt: service?.meta.creationTimestamp ?? "", requestFingerprint, requestedVips }
       : undefined;
     for (const name of this.#pending.update(key, pending)) {
-      // This Service has started or stopped requesting the address `name`, whose current user may be waiting for an
-      // address too. If the two want each other's, they are deadlocked, so reconcile that user to put the remedy into
-      // its condition.
+      // This Service has started or stopped requesting the address `name`. The Service that has that address may in
+      // turn be waiting for this Service's address, which is a deadlock. Reconcile that other Service, so that its
+      // condition shows the remedy.
       const users = (allocations.vips.get(name)?.services ?? []).map(serviceKey);
       this.#enqueueServices(users.filter((sharerKey) => sharerKey !== key && this.#pending.requestsAddress(sharerKey)));
     }

@@ -1,7 +1,7 @@
 /**
- * Executes the "effects" of one Service's plan (its API calls and warnings) in order, and reports the resulting
- * objects, from which the next plan starts. A VirtualIP is the custom resource for one allocated address and is named
- * after it.
+ * Executes the plan for one Service. A plan is an ordered list of "effects": API calls to make and warnings to emit.
+ * The objects that the API server returns go into the controller's cache, so that the next plan starts from them. A
+ * VirtualIP is the custom resource for one allocated address and is named after that address.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -122,7 +122,8 @@ async function replanIfVipExists(deps: ExecutorDeps, name: string, create: () =>
 
 /**
  * If the VirtualIP changed or was deleted since the plan was made, reads it again and discards the plan. The API server
- * returns 422 both for a failed JSON patch test and for an invalid spec. The resourceVersion shows which it was.
+ * returns 422 both for a failed JSON patch test and for an invalid spec. If the resourceVersion is unchanged, the spec
+ * was invalid, and the error is rethrown.
  */
 async function replanIfVipChanged(
   deps: ExecutorDeps,

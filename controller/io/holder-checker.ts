@@ -1,7 +1,9 @@
 /**
- * The VirtualIP object of a released address is deleted only once its holder, the node that announces the address, has
- * stopped announcing it. This file checks whether such a holder is still alive, by reading its Node and the Lease of
- * its speaker (Berth's agent on that node). Each node is checked at most once every two seconds.
+ * Checks whether the holder of a released address is still alive. The holder is the node that announces the address,
+ * and the controller deletes the address's VirtualIP object only once the holder has stopped announcing.
+ *
+ * The check reads the holder's Node and the Lease of its speaker (Berth's agent on that node). Each node is checked at
+ * most once every two seconds.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -18,8 +20,8 @@ import { ignoreNotFound } from "./writes.ts";
 
 export interface HolderChecker {
   /**
-   * Whether the holder is alive, its Node is gone or its Lease has expired. Queries the API server if the cached result
-   * is older than HOLDER_CHECK_MS.
+   * Returns one of three results: the holder is alive, its Node is gone, or its Lease has expired. Queries the API
+   * server if the cached result is older than HOLDER_CHECK_MS.
    */
   check(node: string, now: number): Promise<HolderStatus>;
   /** Forgets nodes that have not been checked for a minute. */

@@ -18,7 +18,7 @@ import type { Watches } from "./watches.ts";
 
 export interface PageSource {
   readonly watches: Watches;
-  /** The controller's leader election Lease as last seen, and when it last changed (`changedMs`). */
+  /** Returns the controller's leader election Lease as last seen. `changedMs` is when that Lease last changed. */
   readonly observedLease: () => Leader["observed"];
   readonly clock: Clock;
   readonly log: Logger;
@@ -61,8 +61,8 @@ export function startPage(source: PageSource): Page {
   const { watches, clock, log, port = WEB_UI_PORT } = source;
   const moveFinder = new MoveFinder();
   /**
-   * Recent "moves", newest first: an address was allocated, released or taken over by another node. Bounded by
-   * MAX_MOVES.
+   * The recent moves, newest first. A move is an address being allocated, released or taken over by another node.
+   * Bounded by MAX_MOVES.
    */
   let moves: readonly TimedMove[] = [];
   const server = createServer((request, response) => {
@@ -104,7 +104,7 @@ function currentPageState(
     services: services.list(),
     vips: vips.list(),
     pools: pools.list(),
-    /** These caches store a summary of each object, and the whole object (`full`) only if the web UI is enabled. */
+    /** These two caches store a summary of each object. With the web UI enabled, `full` has the whole object too. */
     nodes: nodes.list().flatMap(({ full }) => full ?? []),
     speakers: leases.list().flatMap(({ full }) => full ?? []),
     controller: lease,

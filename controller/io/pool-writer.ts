@@ -74,8 +74,8 @@ export class PoolWriter {
     if (!hasOldFinalizer && apply === undefined) return DONE;
     this.#lastWriteMs.set(name, now);
     if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
-    // Removing the finalizer (added by an earlier version of Berth) may have completed the pool's deletion. Leave the
-    // status to the reconcile that the resulting watch event triggers.
+    // Earlier versions of Berth put a finalizer on each pool. Removing it may have completed the pool's deletion, so do
+    // not write the status now. The removal causes a watch event, and so another reconcile.
     if (apply === undefined || hasOldFinalizer) return DONE;
     const path = apiPath(API_VERSION, "ippools", { name, subresource: "status" });
     await this.#deps.api.patch(path, "apply", apply, { query: { fieldManager: FIELD_MANAGER, force: "true" } });

@@ -50,8 +50,8 @@ export class ReservedAddressSource {
 
   /**
    * Computes the reserved addresses from the caches. `unknownSubnets` is set while some speaker has yet to report its
-   * node's subnets, so the list may be incomplete. A host that replies for many addresses may only be doing proxy ARP,
-   * so such an address is reserved only if `isProxyArpRuledOut` for it.
+   * node's subnets, so the list may be incomplete. A foreign host that replies for many addresses may be doing proxy
+   * ARP rather than using them. Each of its addresses is therefore reserved only if `isProxyArpRuledOut` returns true.
    */
   read(isProxyArpRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
@@ -74,7 +74,8 @@ export class ReservedAddressSource {
   }
 
   /**
-   * The pools and families (as `pool/IPv4` or `pool/IPv6`) in which a probe got no reply, which rules out proxy ARP.
+   * The pools in which a speaker probed an address and got no reply, as `pool/IPv4` or `pool/IPv6`. No host does proxy
+   * ARP for these pools, because such a host would reply for every address.
    */
   poolsWithUnansweredProbe(): ReadonlySet<string> {
     return new Set(
@@ -121,7 +122,10 @@ export class ReservedAddressSource {
       );
   }
 
-  /** A controller that has just become leader has seen no renewal yet, so the first call for a node counts as one. */
+  /**
+   * A controller that has just become leader has seen no renewals yet. It therefore assumes that a node's Lease was
+   * renewed at the time of the first call for that node.
+   */
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
     const renewedMs = this.#renewedMs.get(node);

@@ -1,8 +1,11 @@
 /**
- * Reconciles VirtualIPs, the custom resources for allocated addresses. It maintains their InPool condition (whether the
- * pool still contains the address), and deletes one without Services once its holder (the node whose speaker, Berth's
- * agent, announces the address) has stopped announcing. A quarantined VirtualIP withholds an address for a limited time
- * because a host outside the cluster uses it, and is deleted when that time is up.
+ * Reconciles VirtualIPs, the custom resources for allocated addresses. A VirtualIP's holder is the node that announces
+ * the address. Berth's agent on each node is called the speaker.
+ *
+ * - The InPool condition is kept up to date. It says whether the pool still contains the address.
+ * - A VirtualIP without Services is deleted once its holder has stopped announcing.
+ * - A quarantined VirtualIP is deleted when its time is up. Until then it blocks an address that a host outside the
+ *   cluster uses.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
@@ -25,7 +28,7 @@ import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
 
 /** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
 const QUARANTINE_RECHECK_MS = 600_000;
-/** How often to check a VirtualIP from which a user removed all Services, while one of them still has the address. */
+/** How often to check a VirtualIP that lists no Services although a Service's status still has the address. */
 const CLAIMED_RECHECK_MS = 60_000;
 const DONE: Outcome = { type: "done" };
 
@@ -92,8 +95,7 @@ export class VipReconciler {
     const condition = planVipCondition(vip, allocations);
     if (condition === undefined) return DONE;
     // A Service's reconcile is about to move the VirtualIP to another pool, which would make the condition out of date.
-    // If that does not happen, a later reconcile writes the condition. HOLDER_CHECK_MS, the interval for polling a
-    // holder, also serves as this file's general retry delay.
+    // Retry later, in case the move does not happen. All retries in this file wait for HOLDER_CHECK_MS.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.nowText()));
@@ -144,7 +146,8 @@ export class VipReconciler {
   }
 
   /**
-   * `because` is the metric label for how the holder is known to have stopped: released, node-gone or lease-expired.
+   * `because` is a metric label that says how Berth knows that the holder has stopped announcing. Its values are
+   * "released", "node-gone" and "lease-expired".
    */
   reportRelease(address: string, because: string, holder = ""): void {
     metrics.addressesReleased.inc({ because });

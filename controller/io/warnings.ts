@@ -51,8 +51,8 @@ export function createWarningSender({ api, clock, log, instance }: WarningDeps):
 }
 
 /**
- * If the event already exists, even from another process, updates its series. That keeps its age and count and extends
- * its lifetime.
+ * Creates the event. If this or another process has already created it, updates the event's `series` instead. The event
+ * then keeps its age and count, and expires later.
  */
 async function createOrRepeatEvent(api: KubeApi, warning: Warning, body: Json, nowText: string): Promise<void> {
   const namespace = eventNamespace(warning);

@@ -48,7 +48,8 @@ export interface Watches {
   readonly namespaces: Informer<Namespace>;
   readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
   /**
-   * The Leases of Berth's node agents. `RawNodeNetworks` is the unparsed annotations that describe a node's networks.
+   * The Leases of the speakers, Berth's agents on the nodes. `RawNodeNetworks` holds the unparsed annotations in which
+   * a speaker describes its node's networks.
    */
   readonly leases: Informer<WithFullObject<RawNodeNetworks, SpeakerLease>>;
   readonly serviceCidrs: Informer<ServiceCidr>;
@@ -62,10 +63,7 @@ export interface Watches {
   retryNow(): void;
 }
 
-/**
- * `namespace` is Berth's own, which holds the Leases of the speakers (Berth's agents on the nodes). The web UI needs
- * `keepFullObjects`.
- */
+/** `namespace` is Berth's own, which holds the speakers' Leases. The web UI needs `keepFullObjects`. */
 export function createWatches(
   api: KubeApi,
   namespace: string,

@@ -61,7 +61,8 @@ export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec)
 }
 
 /**
- * Replaces the spec only if the version is unchanged, since another reconcile or controller may be adding a Service.
+ * Replaces the spec only if the VirtualIP is still at `version`, since another reconcile or controller may be adding a
+ * Service.
  */
 export async function updateVip(api: KubeApi, version: ObjectVersion, spec: VirtualIPSpec): Promise<VirtualIP> {
   const patch = [
@@ -109,8 +110,8 @@ function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta,
 }
 
 /**
- * Uses server-side apply with a separate field manager for this condition, so that the conditions that Berth's node
- * agents write are untouched.
+ * Uses server-side apply with a separate field manager for this condition. Berth's node agents write other conditions,
+ * which must stay untouched.
  */
 export async function writeVipCondition(
   api: KubeApi,
@@ -121,8 +122,8 @@ export async function writeVipCondition(
   const { name, uid } = vip.meta;
   // Stamping adds lastTransitionTime, which changes only when the condition's status does.
   const condition = stampCondition(vip.conditions, desired, { nowText, observedGeneration: undefined });
-  // With the uid, a newer object of the same name refuses the write (422, since a uid is immutable), and a deleted one
-  // is not recreated.
+  // The uid keeps this write from recreating a deleted VirtualIP. It also makes the write fail on a newer object of the
+  // same name (422, since a uid is immutable).
   const body = { apiVersion: API_VERSION, kind: "VirtualIP", metadata: { name, uid } };
   const status = { conditions: [conditionJson(condition)] };
   const query = { fieldManager: `${FIELD_MANAGER}-${desired.type.toLowerCase()}`, force: "true" };

@@ -76,8 +76,8 @@ export interface Leader {
   /** The identity of the last observed leader, or "" if there is none. */
   readonly holder: string;
   /**
-   * The last observed Lease and when it last changed, in monotonic milliseconds. It changes every 2 s while there is a
-   * leader.
+   * The last observed Lease, and the monotonic time in milliseconds at which it last changed. A running leader changes
+   * the Lease every 2 s by renewing it.
    */
   readonly observed: Pick<LeaderState, "lease" | "changedMs">;
 }
@@ -175,9 +175,7 @@ class LeaderLoop implements Leader {
   }
 }
 
-/**
- * The request body: a new Lease, or a JSON patch that tests its preconditions (the server returns 422 if they fail).
- */
+/** The request body: a new Lease, or a JSON patch. The server returns 422 if a `test` operation of the patch fails. */
 export function buildLeaseWrite(
   call: Exclude<LeaderCall, { type: "read" }>,
   options: Pick<LeaderOptions, "namespace" | "name" | "identity" | "clock" | "timing" | "annotations">,

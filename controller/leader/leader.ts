@@ -21,8 +21,8 @@ export interface LeaderTiming {
   /** How often the leader renews the Lease and the other replicas read it. */
   readonly renewMs: number;
   /**
-   * The leader stops after this long without a renewal. The gap to `durationMs` must be larger than any delay of a
-   * timer.
+   * The leader stops acting after this long without a renewal. This must be shorter than `durationMs` by more than a
+   * timer can fire late.
    */
   readonly deadlineMs: number;
 }
@@ -35,7 +35,7 @@ export const DEFAULT_TIMING: LeaderTiming = { durationMs: 8_000, renewMs: 2_000,
 
 /** Short enough for a retry before the deadline. */
 const REQUEST_TIMEOUT_MS = 2_000;
-/** A request that has reported no outcome after this long, not even its timeout, counts as failed. */
+/** A request counts as failed after this long, even if the API client has reported neither a response nor a timeout. */
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
 const JITTER = 0.2;
@@ -243,7 +243,7 @@ function onAnswered(state: LeaderState, lease: LeaderLease | undefined, now: num
   return sendIfDue(scheduleNextCall(transition.state, now), [...effects, ...transition.effects], now);
 }
 
-/** Every write changes the holder or the renewal time. */
+/** Compares the contents. Two fields are enough, because every write changes the holder or the renewal time. */
 function isSameLease(lease: LeaderLease, previous: LeaderLease | undefined): boolean {
   return lease.holder === previous?.holder && lease.renewTime === previous.renewTime;
 }
@@ -290,8 +290,8 @@ function scheduleNextCall(state: LeaderState, now: number): LeaderState {
 }
 
 /**
- * Whether no other process can be leading: the Lease is released, ours, or held by an earlier process of this pod. That
- * process is dead, because the kubelet restarts a container only after it has exited.
+ * Whether no other process can be leading: the Lease is released, ours, or held by an earlier process of this pod. An
+ * earlier process must be dead, because the kubelet restarts a container only after it has exited.
  */
 function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
   if (state.isLeaseSuspect) return false;
@@ -299,8 +299,8 @@ function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
 }
 
 /**
- * If this process has never seen the Lease, it creates it at once. If the Lease was deleted, the leader may not have
- * noticed yet, so a standby that has seen it before waits `durationMs`. The leader itself recreates it at once.
+ * Whether this process may create the missing Lease now. It may if it has never seen the Lease, or if it is the leader.
+ * A standby that saw the Lease disappear waits `durationMs`, because the leader may not have noticed the deletion yet.
  */
 function canCreate(state: LeaderState, now: number): boolean {
   return (

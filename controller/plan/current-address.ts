@@ -1,7 +1,7 @@
 /**
- * Finds the address that a Service currently has, and what must happen to its VirtualIP: the custom resource for one
- * allocated address, which lists the Services that use it. Three sources can record the address, and other programs can
- * write to each. The first that has an address of the IP family wins:
+ * Finds the address that a Service currently has, and what must happen to its VirtualIP. A VirtualIP is the custom
+ * resource for one allocated address, and lists the Services that use it. Three sources can record the address. They
+ * may disagree, since other programs can edit them. The first source with an address of the IP family wins:
  *
  * 1. The addresses that Berth "published", that is, recorded in the Service's AddressAssigned condition. Clients use
  * them, so they must not change, whatever happened to the VirtualIP:
@@ -93,10 +93,9 @@ export function isDeleting(object: { readonly meta: { readonly deletionTimestamp
  * The Service's address in this family. Of the addresses found in the three sources, it is the first that satisfies the
  * request, or else simply the first. There can be several if a change of address was interrupted halfway.
  *
- * Among those that satisfy the request, one that is explicitly recorded as fulfilling the `berth.dev/renumber` value
- * wins. This matters if etcd is restored in the middle of a change: the status can still list the old address while its
- * VirtualIP no longer lists the Service, and without any record that old address would count as fulfilling the value
- * too.
+ * If several satisfy the request, an address wins if the requested `berth.dev/renumber` value is stored with it. This
+ * matters if etcd is restored while a Service moves from address A to B. The status can then still list A, although A's
+ * VirtualIP no longer lists the Service. With no value stored for A, both A and B would satisfy the request.
  */
 export function findCurrentAddress(
   context: PlanContext,
@@ -118,8 +117,8 @@ function recordsRenumber(service: Service, current: CurrentAddress, renumber: st
 }
 
 /**
- * In the order given at the top of this file. `sharingKey` is undefined if the annotation is invalid, and the
- * VirtualIP's key then applies.
+ * Lists the Service's addresses in the order of the three sources at the top of this file. `sharingKey` is undefined if
+ * the annotation is invalid, and the VirtualIP's key then applies.
  */
 function listPossibleAddresses(
   context: PlanContext,
@@ -163,8 +162,8 @@ function listPossibleAddresses(
 }
 
 /**
- * Whether another Service claims the address and this Service cannot share it. Berth would not have added this Service
- * to the VirtualIP in that case, so the entry is not trusted.
+ * Whether another Service claims the address and this Service cannot share it. If the VirtualIP lists this Service all
+ * the same, Berth did not write that entry and does not trust it.
  */
 function belongsToOtherService(
   context: PlanContext,
@@ -253,7 +252,8 @@ function isRejoinRefused(
     ({ uid }) => uid !== service.meta.uid && others.has(uid),
   );
   if (record !== undefined && otherClaims.length === 0) return false;
-  // If two of three Services conflict, the third lacks `hasSharingConflict`, because it is compatible with both.
+  // Suppose that A, B and C share the address, and only A and B conflict. C then lacks `hasSharingConflict`, but must
+  // not keep A or B from rejoining.
   const isCompatible = (claim: StatusClaim) =>
     canShareWith(context, service, sharingKey ?? vip.sharingKey ?? "", claim.key, ip);
   if (
@@ -265,9 +265,9 @@ function isRejoinRefused(
 }
 
 /**
- * The L2 rules of the named pool. The allocator's copy of the pool (`findPoolSpace`) is missing if the spec is invalid
- * and no earlier valid spec is known. Only address ranges can make a spec invalid, so its L2 rules are still used.
- * Falling back to the defaults could announce the address on nodes or interfaces that the user excluded.
+ * The L2 rules of the named pool. The allocator has no copy of a pool (`findPoolSpace`) whose spec is invalid, unless
+ * it knows an earlier valid spec. The rules are then taken from the invalid spec, since only its address ranges can be
+ * wrong. The default rules could announce the address on nodes or interfaces that the user excluded.
  */
 function l2RulesOf(context: PlanContext, pool: string): L2Rules {
   return (
@@ -301,8 +301,8 @@ export function detectSharingConflict(
 }
 
 /**
- * Whether another Service is creating the VirtualIP of one of this Service's published addresses. Whether this one can
- * join is known only once it exists.
+ * Whether another Service is creating the VirtualIP of one of this Service's published addresses. This Service must
+ * wait until the VirtualIP exists to find out whether it can join.
  */
 export function isVipBeingCreatedByOther(context: PlanContext, service: Service): boolean {
   const key = serviceKey(service.meta);
@@ -350,9 +350,10 @@ export function fulfilledRenumber(
 }
 
 /**
- * Whether the Service can stay on this address. Editing a pool never forces a change. Only an explicit request for
- * another address or pool does, or a host outside the cluster that is found using the address before it was ever
- * announced. In that case the address is quarantined: withheld from all Services for a while.
+ * Whether the Service can stay on this address. Editing a pool never forces a change. Only two things do:
+ * - The Service explicitly requests another address or pool.
+ * - A host outside the cluster is found using the address before any node has announced it. The address is then
+ *   quarantined, which withholds it from all Services for a while.
  */
 export function satisfiesRequest(
   context: PlanContext,

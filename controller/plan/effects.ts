@@ -19,9 +19,10 @@ export type Effect =
   /** If the name already exists, the API server refuses. The controller then reads that object and plans again. */
   | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
   /**
-   * Refused if the object has changed since the plan was made, because two Services may write to it at once. An update
-   * that removes the Service from the VirtualIP always comes after a `write-service` or `confirm-service`. Both fail if
-   * the cached Service is stale, so a stale cache cannot release an address.
+   * Refused if the object has changed since the plan was made, because two Services' reconciles may write to it at
+   * once. An update that removes the Service from the VirtualIP always comes after a `write-service` or
+   * `confirm-service`. Those two effects fail if the cached Service is stale, so a stale cache cannot release an
+   * address.
    */
   | (ObjectVersion & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
   /**
@@ -35,8 +36,8 @@ export type Effect =
    */
   | ServiceWrite
   /**
-   * Ends the reconcile unless a consistent read shows the Service as in the snapshot (or absent, if the snapshot has
-   * none).
+   * Reads the Service from the API server with a consistent read, and ends the reconcile if it differs from the
+   * snapshot. If the snapshot has no such Service, the read must find none either.
    */
   | { readonly type: "confirm-service" }
   /** Emits a Warning event on the Service. */
@@ -86,8 +87,8 @@ export interface Plan {
 }
 
 /**
- * The addresses whose VirtualIP the plan creates, each with its sharing key (Services with the same key can share an
- * address). They must be marked as in use before the first API call.
+ * The addresses whose VirtualIP the plan creates. The caller must mark them as in use before the first API call. Each
+ * comes with its sharing key: Services that have the same key can share an address.
  */
 export function plannedCreations(effects: readonly Effect[]) {
   return effects.flatMap((effect) => {

@@ -21,8 +21,8 @@ export interface EventLimiter {
   readonly sent: ReadonlyMap<string, number>;
   readonly globalBucket: TokenBucket;
   /**
-   * A full bucket is not stored, since it equals a new one. Bounded by the number of events that the global bucket
-   * admits within REFILL_SECONDS.
+   * Only buckets that are not full are stored, since a missing bucket counts as full. Bounded by the number of events
+   * that the global bucket admits within REFILL_SECONDS.
    */
   readonly namespaceBuckets: ReadonlyMap<string, TokenBucket>;
 }
@@ -62,7 +62,7 @@ export function admitEvent(
     NAMESPACE_BURST,
     now,
   );
-  // Use the truncated message, as it is sent: the full one can be as long as a Service's annotations.
+  // The key has the message truncated as in the event, because the full text can be as long as a Service's annotations.
   const key = `${uid} ${warning.reason} ${truncateToBytes(warning.message, NOTE_MAX_BYTES)}`;
   const last = limiter.sent.get(key);
   const repeated = last !== undefined && now - last < MIN_REPEAT_INTERVAL_MS;

@@ -1,10 +1,15 @@
 /**
  * Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state.
  *
- * Each allocated address has a VirtualIP object that lists its Services. A decision is to `keep` that object, `create`
- * it, `join` it (add this Service to it), `await` the end of its deletion, or `none` if there is no address. Services
- * with the same "sharing key" annotation ("sharers") can use one address. A "renumber" request is a new value of the
- * berth.dev/renumber annotation, and asks for a different address.
+ * Each allocated address has a VirtualIP object that lists its Services. A decision has one of these types:
+ * - `keep`: the VirtualIP already lists this Service.
+ * - `create`: the VirtualIP must be created.
+ * - `join`: this Service must be added to an existing VirtualIP.
+ * - `await`: the VirtualIP is being deleted, and can be recreated only afterwards.
+ * - `none`: the Service gets no address.
+ *
+ * Services with the same "sharing key" annotation can use one address, and are called sharers. A user asks for a
+ * different address by changing the berth.dev/renumber annotation. That is a "renumber" request.
  */
 import { type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -47,7 +52,7 @@ export function decideFamilies(
   const allocated: ReadonlyMap<Family, AllocationResult> =
     unmet.length === 0 ? new Map() : allocate(context, service, unmet, request, current);
   const combined = families.map((family) => toDecision(family, current.get(family), allocated.get(family)));
-  // If a requested address is unavailable, the Service keeps its current address in the other family too.
+  // For example, if the requested IPv4 address is unavailable, the Service also keeps its current IPv6 address.
   const decisions = keepFamiliesTogether(context, service, request, combined).map((decision) =>
     withConflictProblem(context, service, withRenumberPending(service, decision, request), request.sharingKey),
   );
@@ -78,8 +83,8 @@ function allocate(
   const result = new Map<Family, AllocationResult>();
   const kept = [...current].filter(([family]) => !families.includes(family));
   /**
-   * A pool's quota limits the addresses per namespace. `decided` adds the addresses already chosen in this reconcile to
-   * that count.
+   * A pool's quota limits the addresses per namespace. `decided` makes the addresses that were already chosen in this
+   * reconcile count towards the quota.
    */
   const currentContext = (): PlanContext => ({
     ...context,

@@ -10,10 +10,11 @@ import { type FamilyDecision, findCurrentAddress } from "./current-address.ts";
 import type { PlanContext } from "./problems.ts";
 
 /**
- * If a requested address is unavailable, the Service keeps its current address in the other family too. Otherwise only
- * half of the request would be applied, and the Service would give up one address without getting the pair that the
- * user asked for. The exception is an address that must be quarantined (withdrawn because a host outside the cluster
- * uses it), which is still replaced.
+ * If a requested address is unavailable, the Service keeps its current address in the other family too. Otherwise the
+ * Service would give up one address without getting the pair that the user asked for.
+ *
+ * There is one exception. The current address is still replaced if Berth must quarantine (block) it because a host
+ * outside the cluster uses it.
  */
 export function keepFamiliesTogether(
   context: PlanContext,
@@ -32,7 +33,8 @@ export function keepFamiliesTogether(
     // that an interrupted reconcile allocated but never wrote to the status.
     const current = findCurrentAddress(context, service, decision.family, undefined);
     if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
-    // "keep": the VirtualIP object exists and lists the Service. The conflict is with a host outside the cluster.
+    // Type "keep" means that the address already has a VirtualIP object that lists the Service. `evaluateConflict`
+    // decides what to do if a host outside the cluster uses the address.
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;
     const message = `${formatIp(current.ip)} is kept until ${formatIp(ip)} is also available`;
     // Replace the decision with one for the current address, and report why the change is held back.

@@ -31,13 +31,14 @@ const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint"]);
 
 /**
- * The reminders for a Service that Berth manages, given the plan that was just made for it: why it is still pending, if
- * it is, and the plan's `notices` (warnings that do not prevent an assignment).
+ * The reminders for a Service that Berth manages. `plan` has the API writes and warnings that the current reconcile
+ * decided on. If the Service is still pending, one reminder says why. The others come from unknown annotations and from
+ * the plan's `notices`, which are warnings that do not prevent an assignment.
  */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unknownAnnotations = describeUnknownAnnotations(service);
-  // NotShared (the Service asked to share an address but got its own) was already emitted when the address was
-  // assigned.
+  // NotShared means that the Service asked to share an address but got its own. That event was already emitted when the
+  // address was assigned, so the reminder is not due yet.
   const notices = (plan.notices ?? []).map((notice) => ({
     ...notice,
     dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
@@ -78,8 +79,9 @@ export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, 
  * them periodically instead of on each change.
  */
 export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
-  // A split is a sharing key (an annotation that asks Services to share one address) whose Services ended up on several
-  // addresses. `hasNotSharedEvent` means that a Service's own reconcile already warns about it.
+  // Services with the same sharing key annotation ask to share one address. The key is "split" if they ended up on
+  // several addresses. `hasNotSharedEvent` means that the reconcile of one of those Services already warns about the
+  // split.
   const splits = findSplitKeys(context);
   const reminders = new Map<string, readonly Reminder[]>();
   for (const [name, vip] of context.allocations.vips) {
@@ -97,7 +99,8 @@ export function addressReminders(context: PlanContext, nowMs: number): ReadonlyM
 }
 
 /**
- * Applies to every address while no speaker is running, since nothing then keeps the VirtualIP's conditions up to date.
+ * The reminder that every address gets while no speaker is running. Nothing updates the VirtualIP's conditions then, so
+ * they may be wrong.
  */
 export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
   const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;

@@ -1,8 +1,8 @@
 /**
  * Plans the writes ("effects") for one Service from a snapshot of the cluster. Each allocated address has a VirtualIP
- * object that lists its Services. Assigning writes the VirtualIP before the Service's status, and releasing writes them
- * in the opposite order, so the status never shows an address that the Service does not own. A reconcile can be
- * interrupted after any effect: the next one, in this process or another, reaches the same state.
+ * object that lists its Services. To assign an address, a plan writes the VirtualIP first and the Service's status
+ * second. To release one, it clears the status first. The status therefore never shows an address that the Service does
+ * not own. If a reconcile is interrupted after any effect, the next one completes the work, even in another process.
  *
  * To "publish" an address is to write it to the Service's status, where it also counts as that Service's "claim".
  * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
@@ -112,8 +112,8 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
   if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
     return { effects: [], outcome: "not-assigned", isPending: true };
   }
-  // One decision per IP family: "keep" the Service's VirtualIP, "create" one, "join" an existing one, "await" the end
-  // of its deletion and then recreate it, or assign no address ("none").
+  // There is one decision per IP family: "keep" the Service's VirtualIP, "create" one, "join" an existing one, or
+  // assign no address ("none"). "await" waits for a VirtualIP that is being deleted, to recreate it afterwards.
   const decisions = request.ok
     ? decideFamilies(context, service, request.value)
     : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
@@ -190,7 +190,8 @@ function outcomeOf(condition: DesiredCondition): ReconcileOutcome {
 
 /**
  * The single patch that publishes both the addresses and the condition. Undefined if both are up to date. If Berth has
- * no address for the Service, a note in the condition's message lists the entries that stay from a prior load balancer.
+ * no address for the Service, ingress entries from an earlier load balancer may stay. The condition's message then
+ * lists them.
  */
 function planStatusWrite(
   service: Service,
@@ -230,9 +231,9 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
 }
 
 /**
- * The ingress entries that Berth did not write: those whose address is neither listed in the message of Berth's
- * condition nor held by one of the Service's VirtualIPs. If the Service has moved to another load balancer, that one
- * may already have written its own entries.
+ * The ingress entries that Berth did not write. A Service that has moved to another load balancer may already have
+ * entries from it. An entry is Berth's if its address is in the message of Berth's condition or belongs to one of the
+ * Service's VirtualIPs.
  */
 function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
   const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
@@ -240,8 +241,8 @@ function ingressOfOthers(service: Service, context: PlanContext): readonly Ingre
 }
 
 /**
- * For a Service that Berth does not manage, or no longer: removes everything that Berth wrote, the condition and
- * finalizer last.
+ * Removes everything that Berth wrote for a Service that it does not manage. The condition and the finalizer are
+ * removed last.
  */
 function planRelease(service: Service, stale: readonly VirtualIP[], { key, context }: PlanInput): Plan {
   const own = ownVips(context, service).filter((vip) => !isDeleting(vip));
@@ -272,7 +273,9 @@ function planRelease(service: Service, stale: readonly VirtualIP[], { key, conte
   return { effects, outcome: "released", isPending: false };
 }
 
-/** The condition is written in the same patch as the addresses, so it identifies them as Berth's. */
+/**
+ * Berth writes its condition in the same patch as its addresses, so the condition shows that Berth wrote the status.
+ */
 function hasBerthCondition(service: Service): boolean {
   return findCondition(service.conditions, ASSIGNED_CONDITION) !== undefined;
 }
@@ -286,8 +289,10 @@ function hasOldFinalizer(service: Service): boolean {
 }
 
 /**
- * Problems with an address that is assigned and satisfies the request: a host outside the cluster uses it, such a host
- * seems to reply for every address (proxy ARP), or the Services on it are not compatible for sharing.
+ * The problems that an address can have although it is assigned and satisfies the request:
+ * - AddressConflict: a host outside the cluster uses the address.
+ * - ProxyARP: such a host seems to reply for every address.
+ * - SharingConflict: the Services that share the address are not compatible.
  */
 const INFORMATIONAL_REASONS: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
 
@@ -302,7 +307,8 @@ function conditionOf(
     const vip = decision.type === "create" ? undefined : decision.vip;
     const pool =
       decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
-    // The last value of the renumber annotation (a request for a different address) that has been met.
+    // A user asks for a different address by changing the renumber annotation. This is the last value that Berth acted
+    // on.
     const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
     const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
     return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];
@@ -311,7 +317,8 @@ function conditionOf(
   const message = formatAssignedMessage(assigned, [...new Set(problems.map((problem) => problem.message))]);
   const type = ASSIGNED_CONDITION;
   if (assigned.length === 0) {
-    // OtherFamilyMissing only says that RequireDualStack holds this family back, so report the other family's problem.
+    // With RequireDualStack, a family gets OtherFamilyMissing if the other family has no address. Report the other
+    // family's problem, which is the cause.
     const reason = problems.find((problem) => problem.reason !== "OtherFamilyMissing")?.reason ?? "BadRequest";
     return { type, status: "False", reason, message: truncateToBytes(message, MAX_PROBLEM_BYTES) };
   }

@@ -3,10 +3,12 @@
  * quarantined when it is withheld from Services for a while because a foreign host (one outside the cluster) uses it.
  *
  * A `PoolEntry` is an IPPool with its compiled spec. While that spec is invalid, `fallbackSpec` is the last valid one,
- * and `effectiveConfig` is compiled from that instead. A "pool space" is the allocator's entry for a pool: its free
- * addresses and an `ActivePool`. There, `owned` is the pool's addresses minus those that an overlapping pool takes
- * precedence for, `reserved` is the owned addresses that nodes, routers or foreign hosts use, and `serviceCidrs` is the
- * ClusterIP ranges that the pool overlaps.
+ * and `effectiveConfig` is compiled from `fallbackSpec`.
+ *
+ * A "pool space" is the allocator's entry for a pool. It has the free addresses, and an `ActivePool` with these fields:
+ * - `owned`: the pool's addresses, except those that an overlapping pool takes precedence for.
+ * - `reserved`: the owned addresses that nodes, routers or foreign hosts use.
+ * - `serviceCidrs`: the ClusterIP ranges that the pool overlaps.
  */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
@@ -95,7 +97,8 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
 }
 
 /**
- * The condition to emit as a warning event, if any. An overlap with pod CIDRs gets one although the pool stays Ready.
+ * The condition to emit as a warning event, if any. An overlap with pod CIDRs causes a warning even though the pool
+ * stays Ready.
  */
 function warningOf(
   ready: DesiredCondition,
@@ -149,9 +152,9 @@ function clusterProblems(active: ActivePool | undefined, allocations: Allocation
   const clashes = [...active.reserved, ...usedInServiceCidrs(active, allocations)].flatMap(
     ({ ip, description, isGuess, mac }) => {
       const vip = allocations.vips.get(virtualIpName(ip));
-      // Skip addresses that are reserved only as a precaution (`isGuess`), such as a possible gateway, since a Service
-      // may request those. Also skip those of foreign hosts (`mac`), which are reported in the conditions of their
-      // VirtualIPs.
+      // Two kinds of reserved address are not reported here. `isGuess` marks a precaution, such as a possible gateway
+      // address, which a Service may still request. `mac` marks a foreign host's address, which the VirtualIP's own
+      // conditions report.
       return vip === undefined || vip.services.length === 0 || isGuess === true || mac !== undefined
         ? []
         : [`${formatIp(ip)} (assigned to ${formatServices(vip)}) is ${description}`];

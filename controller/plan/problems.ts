@@ -161,7 +161,7 @@ function explainRules(context: PlanContext, service: Service, ip: Ip, pool: Acti
     const message = `${formatIp(ip)} is ${reserved.description}. Change that host's address, or request a different one`;
     return { reason: "AddressConflict", message };
   }
-  // An address that is reserved only as a precaution (`isGuess`) is given to a Service that requests it.
+  // `isGuess` means that the address is reserved only as a precaution. A Service that requests it still gets it.
   if (reserved !== undefined && reserved.isGuess !== true)
     return reservedProblem(ip, reserved.description, reserved.isNodeAddress);
   return explainRulesOrQuota(context, service, ip.family, pool);
@@ -232,8 +232,8 @@ function specHasFamily({ text }: PoolConfig, family: Family): boolean {
 }
 
 /**
- * Describes the pools that take precedence over this one and contain some of its addresses. Where pools overlap, only
- * the one that takes precedence has the address in `owned`.
+ * Describes the pools that take precedence over this one and contain some of its addresses. An address that several
+ * pools list belongs to the pool that takes precedence, and is only in that pool's `owned` set.
  */
 function overlapCauses(context: PlanContext, config: PoolConfig, pool: ActivePool, family: Family): readonly string[] {
   const ranges = runs(config.allocatable[family]);

@@ -1,7 +1,7 @@
 /**
  * If a Service is still waiting for a specific address that it requested, other Services get that address only as a
- * last resort. The exception is a Service that can share it with the requester, which needs the same "sharing key"
- * annotation.
+ * last resort. The exception is a Service that can share the address with the requester. To share, both must have the
+ * same "sharing key" annotation.
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -41,8 +41,8 @@ export function chooseFreeAddresses(
 }
 
 /**
- * Finds a free address that a compatible Service with the same sharing key requests. This Service should take it, since
- * otherwise the two would end up on different addresses. Type "create" means that the address's VirtualIP object
+ * Finds a free address that another Service requests and could share with `service`. `service` should take that
+ * address, or the two would end up on different ones. Type "create" means that the address's VirtualIP object
  * (Berth's record of an allocated address) has yet to be created.
  */
 export function findRequestedBySharer(

@@ -16,8 +16,8 @@ import type { PlanContext } from "./problems.ts";
 export interface SplitKey {
   readonly message: string;
   /**
-   * True if one of the two addresses has a single Service that cannot move to the other. That Service's own reconcile
-   * already emits a NotShared event, so no further warning is needed.
+   * True if one of the two addresses has only one Service, and that Service cannot move to the other address. The
+   * reconcile of that Service already emits a NotShared event, so no further warning is needed.
    */
   readonly hasNotSharedEvent: boolean;
 }
@@ -45,7 +45,10 @@ export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKe
   return found;
 }
 
-/** A key applies within one family and namespace, or across namespaces ("*") where the pool allows that. */
+/**
+ * The scopes in which the VirtualIP's sharing key applies. A scope is an IP family and a namespace. The namespace "*"
+ * is added if the pool allows sharing across namespaces.
+ */
 function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Allocations): readonly string[] {
   const namespaces = new Set(services.map(({ namespace }) => namespace));
   if (findPoolSpace(allocator, pool)?.pool.sharing === "AcrossNamespaces") namespaces.add("*");

@@ -1,7 +1,7 @@
 /**
- * Turns the decisions about one Service into "effects": warnings, and writes to VirtualIPs (the custom resource for one
- * allocated address, which lists its Services). Services with the same "sharing key" annotation can use one address. A
- * Service "claims" the addresses in its status, even if no VirtualIP records them.
+ * Turns the decisions about one Service into "effects", which are warnings and writes to VirtualIPs. A VirtualIP is the
+ * custom resource for one allocated address, and lists the Services that use it. Services with the same "sharing key"
+ * annotation can use one address. A Service "claims" the addresses in its status, even if no VirtualIP records them.
  *
  * There is one decision per IP family: "create" a VirtualIP, "keep" the current one, "join" an existing one that does
  * not list the Service yet, "await" the end of its deletion before recreating it, or "none" (no address).
@@ -23,8 +23,9 @@ import { holderOf } from "./vip-release.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
 
 /**
- * Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. The copy includes
- * `fulfilledRenumber`: the last value of the Service's renumber annotation (a request for a new address) that was met.
+ * Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. A user requests a new
+ * address by changing the Service's renumber annotation. The VirtualIP stores the last value of that annotation that
+ * was acted on, which `fulfilledRenumber` returns.
  */
 export function planVipWrite(
   decision: FamilyDecision,
@@ -73,8 +74,8 @@ export function notSharedWarnings(
 }
 
 /**
- * The NotShared warning for an address that the Service already has. Unlike a "warn" effect, which is sent once, a
- * `Notice` is a warning that is repeated for as long as it applies.
+ * Returns the NotShared warning for a Service that has a sharing key but is alone on its existing address. A `Notice`
+ * is a warning that is repeated for as long as it applies, whereas a "warn" effect is sent once.
  */
 export function notSharedNotices(
   decisions: readonly FamilyDecision[],
@@ -172,9 +173,9 @@ export function removeServiceFromVips(vips: readonly VirtualIP[], key: string): 
 }
 
 /**
- * For a deleted Service. Normally the Service is only removed from the VirtualIP, which is deleted later, once its
- * holder (the node that announces the address) has stopped. If there is nothing to wait for, the VirtualIP is deleted
- * directly, which saves a write.
+ * Releases the address of a deleted Service. Normally this only removes the Service from the VirtualIP. The VirtualIP
+ * is deleted later, once the node that announces the address (the holder) has stopped announcing it. If there is
+ * nothing to wait for, the VirtualIP is deleted directly, which saves a write.
  */
 export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, { allocations }: PlanContext): readonly Effect[] {
   const { name, uid, resourceVersion, finalizers } = vip.meta;

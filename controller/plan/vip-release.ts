@@ -1,8 +1,10 @@
 /**
- * Decides when a VirtualIP (the custom resource for one allocated address) without Services may be deleted. Its holder,
- * the node that announces the address, must have stopped: either `status.holder` says so, the Lease of that node's
- * speaker (Berth's agent) has expired, or the Node is gone. Until then the object stays, and no other Service gets the
- * address.
+ * Decides when a VirtualIP (the custom resource for one allocated address) without Services may be deleted. The node
+ * that announces the address is its holder. Deletion waits until the holder has stopped announcing, and no other
+ * Service gets the address in the meantime. The holder counts as stopped if any of these is true:
+ * - `status.holder` names no node;
+ * - the Lease of the holder's speaker (Berth's agent on that node) has expired;
+ * - the holder's Node is gone.
  *
  * A user who deletes a VirtualIP directly skips this wait. That is normally harmless, since its Service keeps the
  * address. But if the Service is deleted at the same time, another Service may get the address while a speaker that is
@@ -24,7 +26,10 @@ const MAX_READ_GAP_MS = 5_000;
 export interface LeaseReads {
   /** resourceVersion, or "" while there is no Lease. */
   readonly version: string;
-  /** When this version was first read, with no long gap between reads since. Both times are monotonic milliseconds. */
+  /**
+   * When this version was first read, in monotonic milliseconds. Reset whenever two reads are more than MAX_READ_GAP_MS
+   * apart.
+   */
   readonly sinceMs: number;
   /** When the Lease was last read. */
   readonly lastMs: number;

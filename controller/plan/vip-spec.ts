@@ -10,7 +10,7 @@ import type { PlanContext } from "./problems.ts";
 
 /**
  * Builds the Service's entry in `spec.services`. A user requests a new address by changing the `berth.dev/renumber`
- * annotation. `renumber` is the value of that annotation which this address already satisfies, or "" for none.
+ * annotation. `renumber` is the last value of that annotation that has been acted on, or "" if there is none.
  */
 export function buildServiceEntry(service: Service, renumber: string): VirtualIPService {
   const { namespace, name, uid } = service.meta;

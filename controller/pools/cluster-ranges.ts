@@ -33,8 +33,8 @@ export function clusterRanges(serviceCidrs: readonly ServiceCidr[], nodes: reado
 }
 
 /**
- * The ClusterIPs that must be reserved (kept from being allocated) one by one because no known Service CIDR covers
- * them. On a cluster without the ServiceCIDR API, that is all of them.
+ * The ClusterIPs that no known Service CIDR covers. Each is reserved individually, so that no pool allocates it. On a
+ * cluster without the ServiceCIDR API, this applies to every ClusterIP.
  */
 export function reservedClusterIps(
   clusterIpsByService: ReadonlyMap<string, readonly string[]>,

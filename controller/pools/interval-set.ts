@@ -154,7 +154,7 @@ function createNode({ first, last }: Run, left?: IntervalSet, right?: IntervalSe
   return { first, last, priority: priorityOf(first), total, left, right };
 }
 
-/** Multiplicative mixing of the low and high halves: neighbouring addresses get unrelated priorities. */
+/** Hashes a run's first integer, so that neighbouring addresses get unrelated priorities. */
 function priorityOf(first: bigint): number {
   const folded = Number((first ^ (first >> 32n) ^ (first >> 64n) ^ (first >> 96n)) & 0xffff_ffffn);
   let mixed = Math.imul(folded ^ (folded >>> 16), 0x45d9f3b);

@@ -47,12 +47,13 @@ export type PoolProblemReason =
   | "Duplicate"
   /** The pool overlaps another pool, which takes precedence. */
   | "Overlap"
-  /** An overlap, as reported by the pool that takes precedence and allocates the addresses. */
+  /** The pool overlaps another pool, but takes precedence and allocates the shared addresses. */
   | "OverlapWon"
   /** The pool contains addresses that are never allocated, such as node addresses or a subnet's broadcast address. */
   | "Skipped"
   | "ServiceCIDROverlap"
   | "PodCIDROverlap"
+  /** A Service already has an address that is reserved for another use, such as a node's address. */
   | "ReservedAddressInUse"
   | "Deleting";
 
@@ -70,7 +71,9 @@ export interface CompiledPool {
   readonly addresses: string;
 }
 
-/** Above this number, the message gives only a count. */
+/**
+ * If a pool has more subnet-router anycast addresses than this, its status message counts them instead of listing them.
+ */
 const MAX_ANYCAST_PER_MESSAGE = 3n;
 /**
  * `spec.avoidBuggyIPs` omits addresses that end in .0 or .255, which cuts a pool into one range per /24. This limit, a
@@ -231,8 +234,9 @@ function describeAnycastAddresses(set: IntervalSet): readonly string[] {
 }
 
 /**
- * Removes the lowest subnet-router anycast address of each range. Later ones can stay: addresses are allocated from the
- * bottom up and the next is 2^64 addresses higher, and an explicit request for one is refused.
+ * Removes the lowest subnet-router anycast address of each range. The higher ones need not be removed. Automatic
+ * allocation works from the bottom up and never reaches the next one, which is 2^64 addresses higher. A Service that
+ * explicitly requests one is refused.
  */
 export function withoutAnycastAddresses(set: IntervalSet): IntervalSet {
   const found = runs(set).map(({ first }) => {

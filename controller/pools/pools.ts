@@ -29,7 +29,10 @@ export interface PoolEntry {
   readonly pool: IPPool;
   /** The result of parsing and validating the current spec: its configuration, if valid, and its problems. */
   readonly compiled: CompiledPool;
-  /** The configuration in use: that of the spec if it is valid, or else the last known valid one of this object. */
+  /**
+   * The configuration in use. It comes from the current spec if that is valid, and otherwise from the pool's last known
+   * valid spec.
+   */
   readonly effectiveConfig: PoolConfig | undefined;
   /** The spec that `effectiveConfig` comes from, if that is not the current spec. */
   readonly fallbackSpec: IPPoolSpec | undefined;
@@ -56,7 +59,8 @@ export interface ActivePool extends PoolConfig {
  *
  * The CRD's validation rejects most invalid edits. It misses an IPv6 range that ends before it starts, unusable
  * addresses in the middle of a range, `avoidBuggyIPs` (skip .0 and .255) on more than a /8, and objects stored under an
- * older schema. If such an edit is made while no controller is running, the pool has no effective configuration.
+ * older schema. If an invalid edit gets through while no controller is running, the pool has no effective
+ * configuration.
  */
 export function setPool(pools: Pools, name: string, pool: IPPool | undefined): Pools {
   const next = new Map(pools);
@@ -103,7 +107,7 @@ export function activePools(
   unknownSubnets?: UnknownSubnets,
   ranges: ClusterRanges = { services: [], pods: [] },
 ): readonly ActivePool[] {
-  // `overlapsWon` collects a pool's reports of the addresses that it owns although a later pool lists them too.
+  // When two pools overlap, the earlier one wins the addresses. Its `overlapsWon` gets a message about that.
   const earlier: { readonly entry: RankedPool; readonly overlapsWon: PoolProblem[] }[] = [];
   let taken: AddressSets = { 4: undefined, 6: undefined };
   const active: { readonly pool: ActivePool; readonly overlapsWon: readonly PoolProblem[] }[] = [];

@@ -17,8 +17,8 @@ export interface ReservedAddress {
   /** Completes the sentence "ADDRESS is …". */
   readonly description: string;
   /**
-   * Reserved only as a precaution. A Service that explicitly requests the address gets it, and using it is not an
-   * error.
+   * The address is reserved only as a precaution. A Service that explicitly requests it still gets it, and no error is
+   * reported.
    */
   readonly isGuess?: boolean;
   /**
@@ -149,7 +149,8 @@ export function allReservedAddresses({ reserved, recentlyRemoved }: ReservedHist
 export const PROXY_ARP_THRESHOLD = 3;
 
 /**
- * The free addresses on which speakers found foreign hosts. Ignores proxy ARP hosts, which would block the whole pool.
+ * The free addresses on which speakers found foreign hosts. A host that seems to do proxy ARP is ignored. It replies
+ * for every address, so the whole pool would otherwise be reserved.
  */
 export function reservedForeignAddresses(
   reports: readonly Pick<RawNodeNetworks, "node" | "foreignHostsJson">[],
@@ -226,9 +227,10 @@ export function findUnknownSubnets(
 
 /**
  * Guesses network and broadcast addresses while some speakers have not reported their subnets. `runs` are a pool's IPv4
- * ranges. The first and last address of each are reserved if they are aligned like a network or broadcast address and
- * are in no known subnet. A Service that got a real network or broadcast address would be unreachable and would keep
- * that address, whereas withholding it until the speakers report costs nothing.
+ * ranges. A range's first address could be a network address if it is a multiple of 4. Its last address could be a
+ * broadcast address if it is one below a multiple of 4. Such addresses are reserved unless they lie in a known subnet.
+ * A Service that got a real network or broadcast address would be unreachable and would keep that address, whereas
+ * withholding it until the speakers report costs nothing.
  *
  * Guessing stops once every speaker has reported. A range that is still outside all known subnets is then either routed
  * or on a network where the nodes have no address. Only the user knows whether its first and last address are usable,

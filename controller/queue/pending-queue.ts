@@ -1,7 +1,8 @@
 /**
- * The "pending" Services: those that lack an address, or a particular address or IP family that they request. When an
- * address becomes free, they are woken (handed back for another reconcile) oldest first and round-robin across
- * namespaces, so that thousands of pending Services in one namespace cannot starve the others.
+ * The queue of "pending" Services. A Service is pending if it has no address, or lacks a particular address or IP
+ * family that it requests. When an address becomes free, the queue "wakes" Services: it returns them to the caller for
+ * another reconcile. It wakes the oldest first and takes the namespaces in turn, so that thousands of pending Services
+ * in one namespace cannot starve the others.
  *
  * Waking all of them would cost thousands of reconciles per address. Once one Service makes no progress, those with an
  * identical request are therefore skipped. Their condition messages may then be out of date until a change to a pool or
@@ -38,8 +39,8 @@ export class PendingQueue {
   /** The keys of the Services that request each address, by VirtualIP name. */
   readonly #requesters: NameIndex = new Map();
   /**
-   * The namespaces that may have more Services to wake, next one first, each with the position of the last Service
-   * woken.
+   * One cursor for each namespace that may have more Services to wake, in the order of their turns. A cursor marks the
+   * last Service that was woken in its namespace.
    */
   #cursors: readonly NamespaceCursor[] = [];
 
@@ -112,8 +113,8 @@ export class PendingQueue {
   }
 
   /**
-   * Call it when an address becomes free. Returns the first Services to reconcile, and `onReconciled` returns the later
-   * ones.
+   * Call it when an address becomes free. Returns the first batch of Services to reconcile. `onReconciled` then returns
+   * the rest one by one.
    */
   wake(): readonly string[] {
     this.#failedFingerprints.clear();

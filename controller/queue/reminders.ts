@@ -12,9 +12,7 @@ export interface Reminder {
 
 /** Half the lifetime of an event. */
 export const REMINDER_INTERVAL_MS = 1_800_000;
-/**
- * Roughly the most reminders that one periodic call of `takeDue` returns, so that they stay below the event rate limit.
- */
+/** `takeDue` stops once it has collected this many reminders, so that their events stay below the event rate limit. */
 const MAX_REMINDERS_PER_CALL = 40;
 
 export class Reminders {

@@ -12,8 +12,9 @@ export class VipLocks {
   /** The Services that wait for each VirtualIP, by VirtualIP name. Bounded by the number of Services. */
   readonly #waiting = new Map<string, Set<string>>();
   /**
-   * For each Service that `release` has returned, the VirtualIPs for which it is next in turn. If its reconcile does
-   * not lock them after all, the turn still passes to the next waiting Service. Bounded by the number of Services.
+   * When a VirtualIP is unlocked, `release` wakes the first Service that waits for it. This maps each woken Service to
+   * those VirtualIPs. If the Service's reconcile does not lock them after all, the next waiting Service must still be
+   * woken. Bounded by the number of Services.
    */
   readonly #woken = new Map<string, Set<string>>();
 
@@ -24,8 +25,8 @@ export class VipLocks {
   }
 
   /**
-   * Locks all these VirtualIPs for the Service. If one is busy, returns false, and a later `release` returns this
-   * Service.
+   * Locks all the named VirtualIPs for the Service `key`. If one is already locked, locks none and returns false. The
+   * Service then waits until a later call of `release` names it as the next to reconcile.
    */
   tryAcquire(key: string, names: readonly string[]): boolean {
     const busy = names.find((name) => this.#lockOwners.has(name));

@@ -13,9 +13,9 @@ import { reportedForeignMac } from "../allocation/foreign-host.ts";
  * can share this address.
  */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
-  // The VirtualIP has no Services left and is not in quarantine (kept to withhold an address that a host outside the
-  // cluster uses). It will therefore soon be deleted, and the deletion retries the waiting Services in order. A Service
-  // retried now would still find the address taken, and one that is later in that order could then get it first.
+  // A VirtualIP without Services will soon be deleted, unless it is in quarantine because a host outside the cluster
+  // uses the address. The deletion retries the waiting Services in order, so do not retry them now. The first Service
+  // could find the address still taken, and then lose it to a later Service.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -58,7 +58,8 @@ function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
 
 /**
  * Serialises what decides which Services can share the address, including the MAC of any host outside the cluster that
- * uses it. "" if it has no sharing key, the annotation value that Services must have in common to share it.
+ * uses it. Services can share an address only if they have the same "sharing key" annotation. Returns "" if the
+ * VirtualIP has no such key.
  */
 function sharingFingerprint(vip: VirtualIP | undefined): string {
   if (vip === undefined || (vip.sharingKey ?? "") === "") return "";

@@ -14,7 +14,7 @@ import type { ActivePool } from "../pools/pools.ts";
 import { quotaUsage } from "./quota-usage.ts";
 import { requestedPoolsOf } from "./requests.ts";
 
-/** Per namespace: for how many label sets the allowed pools are cached. */
+/** The allowed pools are cached for at most this many sets of Service labels per namespace. */
 const MAX_CACHED_LABEL_SETS = 256;
 
 /** The state that the rules are evaluated against. */
@@ -105,7 +105,7 @@ function autoAssignOrderFor(context: RuleContext, namespace: string): PoolOrder 
     pool.autoAssign && !pool.deleting && allowsNamespace(context, pool, namespace) ? [index] : [],
   );
   const names = new Set(indexes.flatMap((index) => labelNames(pools[index]?.access.serviceSelector)));
-  // `byLabels` serves `filterByLabels`: the label names that the pools' selectors use, and a cache of its results.
+  // `filterByLabels` caches its results in `byLabels`. Only the labels in `names` can affect a result.
   return { ...defaultOrder(indexes, pools.length), byLabels: { names, cache: new Map() } };
 }
 

@@ -26,8 +26,8 @@ export interface InheritedPoolSettings {
  * - otherwise the pool that now contains the address, after a range was moved or a pool was renamed;
  * - otherwise still its current pool, with the last known rules.
  *
- * `service` has the address or is about to share it. Reconciling the Service writes the returned pool into the
- * VirtualIP, so that pool's quota, and its rules on which Services may use it, are the ones that apply.
+ * `service` has the address or is about to share it. Reconciling that Service writes the returned pool into the
+ * VirtualIP. Callers must therefore check the quota and the access rules of the returned pool, not those of `vip.pool`.
  */
 export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): InheritedPoolSettings {
   const { allocator } = allocations;

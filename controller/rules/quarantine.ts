@@ -16,16 +16,13 @@ import { PROXY_ARP_THRESHOLD } from "../pools/reserved-addresses.ts";
 
 const INITIAL_QUARANTINE_MS = 600_000;
 const MAX_QUARANTINE_MS = 86_400_000;
-/**
- * The most addresses that may be quarantined per pool and family is this number or a twentieth of the pool, whichever
- * is larger.
- */
+/** Per IP family, a pool may quarantine a twentieth of its addresses. A small pool may still quarantine this many. */
 const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;
 
 /**
  * Whether the address has been removed from its pool and is in no other. It cannot be allocated then, so it needs no
- * quarantine. False if the allocator has no entry for the pool (`findPoolSpace`), because it is missing or invalid.
+ * quarantine. Returns false if the pool itself is missing or invalid.
  */
 export function isInNoPool({ allocator }: Allocations, vip: VirtualIP): boolean {
   const ip = ipOfVipName(vip.meta.name);
@@ -51,8 +48,9 @@ export function vipsToReevaluate(
 }
 
 /**
- * Whether proxy ARP is ruled out for this address: ARP or NDP probes for other addresses in its pool got no reply,
- * whereas a proxy would reply to them all. A pool's `effectiveConfig` is compiled from its last valid spec.
+ * Whether proxy ARP is ruled out for this address. A proxy would reply for every address in the pool, so it is ruled
+ * out once a node has probed one of them by ARP or NDP and got no reply. A pool's `effectiveConfig` is compiled from
+ * its last valid spec.
  */
 export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family, value }: Ip): boolean {
   return pools
@@ -89,9 +87,9 @@ export function evaluateConflict(allocations: Allocations, vip: VirtualIP): Conf
     mac !== "unknown" && (allocations.vipsByForeignMac.get(mac)?.size ?? 0) >= PROXY_ARP_THRESHOLD;
   if (hostUsesManyAddresses && !hasUnansweredProbe(allocations, vip.pool, family)) return "proxy-arp";
   const quarantinedCount = countQuarantined(allocations, vip.pool, family);
-  // One host with many addresses and no proxy ARP may be a node of another cluster that uses the same range. If many
+  // A host that uses many addresses but is not a proxy may be a node of another cluster with the same range. If many
   // Services are created at once, all of them could get addresses of that cluster. Raise the limit by one for each
-  // assigned address that has never been announced, so that each of these Services can move.
+  // assigned address that has never been announced, so that each of these Services can get another address.
   const extra = hostUsesManyAddresses ? countNeverAnnounced(allocations, vip.pool, family) : 0;
   return quarantinedCount < quarantineLimit(allocations, vip.pool, family) + extra ? "quarantine" : "too-many";
 }

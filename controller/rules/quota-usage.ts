@@ -1,7 +1,9 @@
 /**
  * Counts the addresses that a namespace has in a pool. Each allocated address has a VirtualIP object that names its
- * pool and Services. A planned write to a VirtualIP counts too, until the object reflects the write or the write fails.
- * This covers allocating an address, adding a Service to a shared address, and moving an address to another pool.
+ * pool and Services.
+ *
+ * Planned writes to VirtualIPs count too. Such a write may allocate an address, add a Service to a shared address, or
+ * move an address to another pool. It counts until the cached object shows the change or the write fails.
  */
 import type { VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
 import type { Allocations, PendingVip } from "../allocation/allocations.ts";

@@ -1,7 +1,7 @@
 /**
- * Parses a Service, keeping only the annotations that Berth reads and a few that may have been meant for it. Each of
- * thousands of Services can carry 256 KiB of annotations, and `kubectl apply` stores a copy of the whole object in one
- * of them. Dropping the rest here saves cache memory, and time on every reconcile.
+ * Parses a Service, keeping only the annotations that Berth reads and a few that may have been meant for it. Dropping
+ * the rest saves cache memory, and time on every reconcile. There can be thousands of Services with up to 256 KiB of
+ * annotations each, and `kubectl apply` stores a copy of the whole object in an annotation.
  */
 import { asText, fields, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";

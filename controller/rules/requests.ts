@@ -10,8 +10,8 @@ import { RENUMBER_MAX_LENGTH } from "../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
 /**
- * One or more pool names, in order of preference. A pool can be requested even if its `autoAssign` is false, which only
- * excludes it for Services that name no pool.
+ * One or more pool names, in order of preference. A Service may name a pool whose `autoAssign` is false. That setting
+ * only affects Services that name no pool.
  */
 export const POOL_ANNOTATION = "berth.dev/pool";
 /** Addresses, at most one per family. */
@@ -155,8 +155,8 @@ function parsePools(annotations: Labels): Result<readonly string[] | undefined> 
 }
 
 /**
- * Berth's own annotation (the first source) counts even if it is empty, so that the mistake can be reported. MetalLB
- * treats an empty one as absent.
+ * Returns those annotations in `sources` that are set. The first source is Berth's own annotation. It is returned even
+ * if it is empty, so that the mistake can be reported. An empty MetalLB annotation is skipped, as MetalLB does.
  */
 function findAnnotations(annotations: Labels, sources: readonly string[]): { source: string; text: string }[] {
   return sources.flatMap((source, index) => {

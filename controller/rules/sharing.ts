@@ -56,7 +56,7 @@ export function shareRefusal(
     return `${users}; to share an address, all Services need the same berth.dev/sharing-key annotation`;
   }
   if (vipKey !== sharingKey) return `${users} with sharing key "${vipKey}", not "${sharingKey}"`;
-  // The pool that the VirtualIP names or, if the address has since moved to another pool, usually that other pool.
+  // This can differ from `vip.pool` if an edit of the pools has moved the address to another pool.
   const pool = resolvePool(vip, service, context.allocations).name;
   const allowsOtherNamespaces = findPoolSpace(context.allocations.allocator, pool)?.pool.sharing === "AcrossNamespaces";
   const inOtherNamespace = others.find((entry) => entry.namespace !== service.meta.namespace);
@@ -104,7 +104,10 @@ export function describeSharingConflict(
 
 export interface Joinable {
   readonly vip: VirtualIP | undefined;
-  /** Why the first VirtualIP with the same key could not be joined, preferring one in the Service's own namespace. */
+  /**
+   * Why the Service could not join a VirtualIP with its sharing key. If there are several, this describes the first one
+   * that is used in the Service's own namespace, or else the first of all.
+   */
   readonly refusal: string | undefined;
 }
 
@@ -155,10 +158,11 @@ export function joinRefusal(
 }
 
 /**
- * Why the VirtualIP's pool refuses this Service, or undefined if it does not. If the address has moved to another pool,
- * the pool that will be written into the VirtualIP is checked. An address that the namespace already has does not count
- * towards the quota again. If `isRequestedByIp` is set, the Service requests this exact address, so the pool need not
- * have autoAssign or still contain the address.
+ * Why the VirtualIP's pool refuses this Service, or undefined if it does not.
+ * - If the address has moved to another pool, the new pool's rules apply.
+ * - An address that the namespace already has does not count towards the quota again.
+ * - `isRequestedByIp` means that the Service requests this exact address. The pool then need not have autoAssign or
+ *   still contain the address.
  */
 export function poolRefusal(
   context: RuleContext,

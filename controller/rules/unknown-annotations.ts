@@ -116,7 +116,7 @@ function findNearestAnnotation(domain: string, suffix: string): { readonly name:
   });
 }
 
-/** The case-insensitive Levenshtein distance. Bounded by the 63 characters of a name. */
+/** The case-insensitive Levenshtein distance. It takes quadratic time, but annotation names are short. */
 function editDistance(left: string, right: string): number {
   const [from, to] = [left.toLowerCase(), right.toLowerCase()];
   let row = Array.from({ length: to.length + 1 }, (_, index) => index);

@@ -132,7 +132,10 @@ export class Browser {
     return this.#element("li", "", ...head, this.#element("div", "", what), this.#element("small", "", services));
   }
 
-  /** `node` announces the address, and has done so `since` that time. `moved` highlights a move in the last minute. */
+  /**
+   * `node` announces the address, and `since` is when it began to. `moved` is true if the address moved in the last
+   * minute.
+   */
   #renderAddress({ address, services, node, interface: name, pool, since, moved }: PageAddress): DomElement {
     const holder = this.#element("td", node === "" ? "node bad" : "node", node || "<none>");
     if (moved) holder.append(" ", this.#element("mark", "", "moved"));

@@ -56,7 +56,8 @@ export interface AddressRow {
 export interface NodeRow {
   readonly name: string;
   /**
-   * The state of the speaker, Berth's agent on the node: "silent" if its Lease has expired, "missing" if it has none.
+   * The state of the speaker, Berth's agent on the node. "silent" means that the speaker's Lease has expired, and
+   * "missing" that no speaker holds a Lease for the node.
    */
   readonly speaker: "runs" | "silent" | "missing";
   /** The number of addresses that the node announces. */

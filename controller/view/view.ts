@@ -23,7 +23,9 @@ export interface ClusterView {
   readonly speakers: readonly SpeakerLease[];
   /** The controllers' leader election Lease. */
   readonly controller: LeaderLease | undefined;
-  /** The pools and the addresses in use, in the form from which the controller decides which address a Service gets. */
+  /**
+   * The controller's model of the pools and the addresses in use. It decides from this which address a Service gets.
+   */
   readonly context: PlanContext;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly wallMs: number;

@@ -1,7 +1,7 @@
 /**
- * Implements Informer. It feeds inputs to the reflector (a pure list-and-watch state machine), executes the actions
- * that the reflector returns (its "effects"), and caches the parsed objects. A "delivery" is a list page or a watch
- * event that the reflector passes on to the cache.
+ * Implements Informer on top of the reflector, a pure list-and-watch state machine. The informer feeds inputs to the
+ * reflector, executes the actions ("effects") that it returns, and caches the parsed objects. A "delivery" is a list
+ * page or a watch event that the reflector passes on to the cache.
  */
 import { asText, fields, items, type Json } from "../model/decode.ts";
 import type { Clock } from "../runtime/clock.ts";
@@ -55,7 +55,7 @@ class ReflectorInformer<T> implements Informer<T> {
   readonly #inbox = new SerialQueue<ReflectorInput>((input) => this.#handle(input));
   #state;
   #synced = false;
-  /** The resource is optional, and its last list was refused as missing or forbidden. */
+  /** The resource is optional, and the API server answered the last list request with "not found" or "forbidden". */
   #unavailable = false;
   /**
    * The last value written to the gauge, or -1 before the first. Most watch events only modify an object, so the gauge

@@ -81,7 +81,8 @@ function readFile(file: string): KubeConfig {
 }
 
 /**
- * Merges like kubectl: earlier files win. client-node would use the last current context, and so a different cluster.
+ * Merges like kubectl, so earlier files win. client-node would take `current-context` from the last file, and could
+ * therefore connect to a different cluster than kubectl.
  */
 function mergeConfigs(configs: readonly KubeConfig[]): KubeConfig {
   const firstByName = <T extends { readonly name: string }>(entries: readonly T[]): T[] =>
@@ -104,7 +105,7 @@ function useContext(config: KubeConfig, name: string): void {
   config.setCurrentContext(name);
 }
 
-/** Rejects login methods that prompt the user or run another program, which the image does not contain. */
+/** Rejects login methods that prompt the user or run another program. Berth's image contains no such programs. */
 function rejectUnsupportedAuth(config: KubeConfig, allowExec: boolean): void {
   const user = config.getCurrentUser();
   const provider = user?.authProvider;

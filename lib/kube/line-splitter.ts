@@ -1,4 +1,4 @@
-/** Splits a watch stream into lines of one JSON event each, regardless of chunk boundaries. */
+/** Splits a watch stream into lines, each of which is one JSON event. A line may span several chunks. */
 import { fail, ok, type Result } from "../runtime/result.ts";
 
 /** An object is at most 1.5 MiB in etcd, but its JSON can be several times larger. */

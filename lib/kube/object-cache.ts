@@ -72,9 +72,10 @@ export class ObjectCache<T> {
    * watch was open.
    *
    * An object whose uid and resourceVersion are unchanged is normally not parsed again. But after etcd is restored from
-   * a backup, a resourceVersion can be reused for different content, so every object is parsed when `rolledBack` is
-   * set. A restore goes undetected if the list's resourceVersion is no lower than the last one seen. An object with a
-   * reused version then stays stale until it next changes.
+   * a backup, a resourceVersion can be reused for different content. `rolledBack` signals a restore: the list's
+   * resourceVersion is lower than the last one seen. Every object is then parsed. If the list's resourceVersion has
+   * already caught up, the restore goes undetected, and an object with a reused version stays stale until it next
+   * changes.
    */
   #applyPage({ items, first, last, rolledBack }: Extract<Delivery, { type: "page" }>): CacheChange {
     if (first) this.#listed = new Map();

@@ -7,10 +7,7 @@ export interface PathParts {
   readonly subresource?: string;
 }
 
-/**
- * `apiPath("v1", "services")` → `/api/v1/services`; `apiPath("berth.dev/v1alpha1", "virtualips", {name, subresource:
- * "status"})`.
- */
+/** For example, `apiPath("v1", "services")` returns `/api/v1/services`. A version with a group goes under `/apis`. */
 export function apiPath(apiVersion: string, resource: string, parts: PathParts = {}): string {
   const segments = [apiVersion.includes("/") ? "apis" : "api", ...apiVersion.split("/")];
   if (parts.namespace !== undefined) segments.push("namespaces", parts.namespace);

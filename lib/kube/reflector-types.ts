@@ -57,7 +57,8 @@ export interface ReflectorState {
   /** The number of objects requested per page. */
   readonly pageSize: number;
   /**
-   * The last list succeeded within 5 s (FAST_LIST_MS). A list caused by "relist-if-stale" then gets a shorter timeout.
+   * The last list succeeded within 5 s (FAST_LIST_MS). If so, the list that follows a "relist-if-stale" input gets a
+   * shorter timeout.
    */
   readonly lastListWasFast: boolean;
   /** A watch failed with 410 Gone and caused a new list, and no event has arrived since. */
@@ -108,7 +109,7 @@ export type ReflectorInput =
   | { readonly type: "relist" }
   /** The watch appears to be lagging or dead. List again, unless a list is already in progress. */
   | { readonly type: "relist-if-stale" }
-  /** Another request has reached the API server, so end the back-off early. */
+  /** The API server has responded to some other request of this process, so end the back-off early. */
   | { readonly type: "retry-now" }
   /** The time in `ReflectorStep.wakeAt` may have been reached. */
   | { readonly type: "tick" };

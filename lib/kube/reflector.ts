@@ -41,10 +41,10 @@ const PAGE_SIZE_DIVISOR = 8;
  */
 export const LIST_TIMEOUT_MS = 30_000;
 /**
- * A shorter timeout for the list that the input "relist-if-stale" starts when the caller suspects a stalled watch.
- * Whatever stalled the watch may also stall the connection that this list uses. A timeout closes that connection, so
- * the retry gets a different one. The shorter timeout applies only if the last list took less than FAST_LIST_MS.
- * Otherwise a merely slow server would hit it and have to serve each list twice.
+ * A caller that suspects a stalled watch sends the input "relist-if-stale", which starts a list with this shorter
+ * timeout. Whatever stalled the watch may also stall the connection that the list uses. A timeout closes that
+ * connection, so the retry gets a different one. The shorter timeout applies only if the last list took less than
+ * FAST_LIST_MS. Otherwise lists from a merely slow server would time out, and it would have to serve each one twice.
  */
 export const STALE_RELIST_TIMEOUT_MS = 10_000;
 export const FAST_LIST_MS = 5_000;
@@ -52,9 +52,9 @@ export const BACKOFF_MIN_MS = 100;
 export const BACKOFF_MAX_MS = 30_000;
 /**
  * A watch that receives nothing for this long may be on a half-open connection. Bookmarks normally arrive about once a
- * minute, so this is one and a half intervals. But the watch may also be healthy: for a resource that does not change,
- * a bookmark arrives only when etcd reports its progress to the API server, by default every ten minutes (kubeadm: 5
- * s). An idle watch therefore causes only `startVersionCheck` and a new watch, not a full list.
+ * minute, so this is one and a half intervals. But the watch may also be healthy. If a resource does not change, a
+ * bookmark arrives only when etcd reports its progress to the API server. etcd does that every ten minutes by default,
+ * or every 5 s with kubeadm. So an idle watch is only replaced, after `startVersionCheck`, without a full list.
  */
 export const WATCH_IDLE_MS = 90_000;
 /**
@@ -163,8 +163,7 @@ function onListed(state: ReflectorState, phase: Listing, input: Listed, now: num
     return toStep({ ...state, sequence: request, phase: next }, effects);
   }
   if (rolledBack) effects.push({ type: "restarted", reason: "rolled-back", delayMs: 0 });
-  // The failure count is kept until the watch delivers an event, because a working list does not prove that watches
-  // work.
+  // `failures` is not reset until the watch delivers an event, because a working list does not prove that watches work.
   const lastListWasFast = now - phase.startedMs < FAST_LIST_MS;
   return prependEffects(
     effects,
@@ -242,7 +241,7 @@ function onWatchFailed(state: ReflectorState, failure: ReflectorFailure, now: nu
   return backOff(state, isStuck ? "list" : "watch", restartReason(failure), failure, now);
 }
 
-/** Lists again at the caller's request (the reason "commanded"), but not before the server's Retry-After has passed. */
+/** Lists again because the caller asked for it. If the server has sent a Retry-After, the list waits until then. */
 function onRelist(state: ReflectorState, now: number, timeoutMs: number): ReflectorStep {
   const { phase } = state;
   if (phase.type === "stopped") return unchanged(state);

@@ -1,7 +1,7 @@
 /**
  * Resource versions are decimal numbers that increase with every write to etcd, and can be compared within one resource
- * type. The API guarantees this since Kubernetes 1.35 (KEP-5504). Before that it held because etcd is the storage
- * backend. They are kept as strings because they can exceed the precision of a double.
+ * type. The API guarantees this since Kubernetes 1.35 (KEP-5504). Earlier releases behave the same way, because they
+ * store objects in etcd. The versions are kept as strings because they can exceed the precision of a double.
  */
 export type ResourceVersionOrder = "lower" | "equal" | "higher" | "unknown";
 

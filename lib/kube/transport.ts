@@ -65,7 +65,7 @@ export class Transport {
   readonly #secure: boolean;
   readonly #server: { readonly host: string; readonly port: string; readonly prefix: string };
   /**
-   * The current connection pool. `material` is its TLS settings as one string, which is compared to detect a change.
+   * The current connection pool. `material` joins its TLS settings into one string, so that a change is easy to detect.
    */
   #agent: { readonly agent: Agent; readonly material: string } | undefined;
   /** Bounded by the callers: the work queue's concurrency, one watch per informer, and the Lease requests. */

@@ -42,8 +42,8 @@ interface NamespaceQueue {
 }
 
 /**
- * Keys have the form `kind:namespace/name`. Returns `kind:namespace`, or "" for a key without a namespace, so all those
- * keys share one queue.
+ * Returns `kind:namespace` for a key of the form `kind:namespace/name`. Returns "" for a key without a namespace, so
+ * all such keys share one queue.
  */
 function namespacePrefix(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf("/")));

@@ -76,8 +76,8 @@ export interface AddressEndpoints {
   /** At least one Service uses the address. */
   readonly hasServices: boolean;
   /**
-   * At least one of the Services has a ready or serving endpoint somewhere. A Service without endpoints must not take
-   * down the others that share the address.
+   * At least one of the Services has a ready or serving endpoint somewhere. One Service is enough, so that a Service
+   * without endpoints does not make the shared address unreachable for the others.
    */
   readonly hasAny: boolean;
   /**
@@ -89,10 +89,6 @@ export interface AddressEndpoints {
   readonly servingNodes: ReadonlySet<string> | undefined;
 }
 
-/**
- * Combines the endpoints of the Services that share an address. A node qualifies only if it has endpoints for all of
- * those with externalTrafficPolicy Local.
- */
 export function addressEndpoints(
   vip: VirtualIP,
   family: Family,

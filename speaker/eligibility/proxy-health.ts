@@ -14,9 +14,9 @@ export const PROXY_TIMEOUT_MS = 1_000;
 /** The port of kube-proxy's `healthzBindAddress`, which by default listens on every address of the node. */
 export const PROXY_PORT = 10_256;
 /**
- * If connections are refused for this long after the speaker (this process, Berth's node agent) starts, assume that the
- * node has no kube-proxy (Cilium and others replace it) and count it as ready. The wait is long because a new node may
- * pull the speaker's image well before kube-proxy's. It does no harm in a cluster without kube-proxy, where all nodes
+ * If the health port refuses connections for this long after this process starts, assume that the node has no
+ * kube-proxy and count the node as ready. Cilium and others replace kube-proxy. The wait is long because a new node may
+ * pull Berth's image well before kube-proxy's. Waiting does no harm in a cluster without kube-proxy, where all nodes
  * are demoted alike in the meantime.
  */
 const ABSENT_AFTER_MS = 60_000;
@@ -54,7 +54,10 @@ export function assumeProxyReady(state: ProxyHealth): ProxyHealth {
   return state.present ? state : { ...state, absentAfterMs: 0, ready: true };
 }
 
-/** Applies one round of checks, with one result per address tried. kube-proxy may listen on only one of them. */
+/**
+ * Applies one round of checks. A round tries the loopback addresses and the node's own, because kube-proxy may listen
+ * on only one of them. `results` has one entry for each.
+ */
 export function stepProxyHealth(state: ProxyHealth, results: readonly ProxyCheckResult[], now: number): ProxyHealth {
   if (results.every((result) => result === "refused"))
     return { ...state, present: false, ready: now - state.sinceMs >= state.absentAfterMs };

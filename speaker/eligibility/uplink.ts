@@ -7,13 +7,14 @@
  * through another interface cannot hide a broken one. The gateway comes from the node's routes. A configurable ping
  * target would test more, but would need an API field, a default and per-node rules.
  *
- * A node that has lost its uplink passes its addresses to a healthy node if it can, but never just stops announcing
- * them. The fault may affect every node, and then clients on the local segment would lose the addresses for nothing.
- * Passing an address on takes an API write. So a node that reaches the API server only through the failed gateway keeps
- * its addresses until Kubernetes marks it NotReady, about 45 s later, and other nodes take them over.
+ * A node that has lost its uplink passes the Service addresses that it announces to a healthy node. If it cannot, it
+ * keeps announcing them. The fault may affect every node, and stopping would then only cut off the local clients too.
+ *
+ * Passing an address on takes an API write, which fails if the API server is behind the failed gateway. The node then
+ * keeps its addresses until Kubernetes marks it NotReady, about 45 s later, and other nodes take them over.
  */
 
-/** One ping per second, with a shorter timeout. */
+/** One ping per second. Each times out before the next is sent. */
 export const UPLINK_PERIOD_MS = 1_000;
 export const UPLINK_TIMEOUT_MS = 900;
 /**

@@ -1,7 +1,7 @@
 /**
- * Reads this node's routes and default gateways. The speaker (Berth's node agent) probes a gateway by ARP or NDP in
- * addition to the other nodes, because any reply proves that this node's link works. The data comes from /proc/net,
- * which has no change notifications, so the caller polls it.
+ * Reads this node's routes and default gateways. The speaker (Berth's node agent) sends ARP or NDP probes to the other
+ * nodes, and also to the gateways, because a gateway's reply proves that this node's link works. The data comes from
+ * /proc/net, which has no change notifications, so the caller polls it.
  */
 import { readFileSync } from "node:fs";
 import { checkUsable, formatIp, type Ip, ipFromBytes } from "../../lib/address/ip.ts";

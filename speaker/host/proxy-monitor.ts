@@ -34,8 +34,9 @@ const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
   /**
-   * Skips the start-up wait, during which a closed health port means "not ready yet" rather than "kube-proxy is not
-   * installed". Call this if the previous Berth process on this node reported kube-proxy as ready a moment ago.
+   * Skips the start-up wait. During that wait, a closed health port means that kube-proxy is not ready yet. Afterwards
+   * it means that kube-proxy is not installed. Call this if the previous Berth process on this node reported kube-proxy
+   * as ready a moment ago.
    */
   assumeReady(): void;
   stop(): void;

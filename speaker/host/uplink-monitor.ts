@@ -1,7 +1,7 @@
 /**
- * Pings the default gateways and reports which interfaces have lost their uplink, meaning that the gateway used to
- * reply and has stopped. `stepUplink` interprets the results. The speaker (Berth's agent on this node) publishes them,
- * so that other nodes are preferred as holders, the nodes that announce Service addresses.
+ * Pings the default gateways and reports which interfaces have lost their uplink. An uplink is lost if its gateway used
+ * to reply and has stopped. The speaker, Berth's agent on this node, publishes the names of those interfaces in this
+ * node's Lease. Other nodes are then preferred as holders. A holder is the node that announces a Service address.
  */
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { Logger } from "../../lib/runtime/log.ts";

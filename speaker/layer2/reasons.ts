@@ -14,7 +14,10 @@ const FAULT_REASONS = [
   "hand-over-network-unavailable",
   /** The optional uplink check found that the gateway has stopped replying. */
   "hand-over-uplink-lost",
-  /** No host has replied to the node since it began announcing, so no peer can have seen it announce. */
+  /**
+   * No host has replied to the holder's probes since it began announcing, so its announcements probably reached no
+   * peer.
+   */
   "hand-over-isolated",
 ] as const;
 export type FaultReason = (typeof FAULT_REASONS)[number];
@@ -52,8 +55,8 @@ export const MOVE_REASONS = [
    */
   "hand-over-node-not-ready",
   /**
-   * A node that the pool prefers, or one without the exclude-from-external-load-balancers label, has been a candidate
-   * for long enough.
+   * A better node has been a candidate throughout the delay for voluntary moves. It is better because the pool prefers
+   * it, or because only the holder has the exclude-from-external-load-balancers label.
    */
   "hand-over-preferred",
   /** The user is draining addresses from the node. */
@@ -61,7 +64,7 @@ export const MOVE_REASONS = [
   /** The user requested the move to this node. */
   "hand-over-asked",
   ...FAULT_REASONS,
-  /** A node reasserted an address that it held, for example after a failed hand-over or after etcd was restored. */
+  /** A node claimed or announced its own address again, for example after a failed hand-over or an etcd restore. */
   "taken-back",
   /** The holder is the same node, but announces on another interface. */
   "interface-changed",
@@ -71,8 +74,8 @@ export const MOVE_REASONS = [
 export type MoveReason = (typeof MOVE_REASONS)[number];
 
 /**
- * Whether the holder could have kept the address. Such moves are delayed, and the delay grows with the number of recent
- * ones. The take-over of an unannounced address is never delayed in this way.
+ * Whether the move is voluntary, meaning that the holder could have kept the address. Voluntary moves are delayed, and
+ * each recent one makes the delay longer. The take-over of an unannounced address is never delayed in this way.
  */
 export function isVoluntary(reason: string): boolean {
   return VOLUNTARY_REASONS.has(reason);

@@ -15,45 +15,53 @@ export const TIMES = {
    */
   handOverTimeoutMs: 1_000,
   /**
-   * A successor is handed no more addresses at once than it can announce in this time, at its limit of 1,000 frames a
-   * second, so that each announcement is seen within the hand-over timeout. Addresses that must wait retry after half
-   * this time.
+   * Limits how many addresses a holder hands to one successor at once. The successor sends at most 1,000 frames a
+   * second, and must be able to announce all those addresses in this time. The holder then sees each announcement
+   * within the hand-over timeout. It retries the remaining addresses after half this time.
    */
   announceBudgetMs: 200,
   /**
-   * Time for successors to take over after a Lease is marked as leaving. The leaving node then hands over the rest
-   * itself.
+   * After marking its Lease as leaving, a node gives the other nodes this long to take its addresses. It then hands
+   * over the remaining ones itself.
    */
   leavingGraceMs: 1_000,
   /**
    * How long a successor that has taken over ignores the leaving node's announcements. The successor's own announcement
-   * may go out up to `announceBudgetMs` later, and the leaving node keeps announcing until it sees that. With a shorter
-   * time, both nodes would see the other's announcement and withdraw. When two nodes take over from the same failed
-   * holder, the higher-ranked one ignores the other for this long, plus the time needed to send its own announcements.
+   * may go out up to `announceBudgetMs` later, and the leaving node keeps announcing until it receives that
+   * announcement. With a shorter time, both nodes would see the other's announcement and withdraw.
+   *
+   * Also used when two nodes take over from the same failed holder. The higher-ranked node ignores the other for this
+   * long, plus the time that it needs to send its own announcements.
    */
   inFlightGraceMs: 400,
   /** How long a successor that failed to announce is skipped. */
   skipNodeMs: 30_000,
-  /** The delay per rank before taking an address that has no holder, or whose holder's Lease shows a failure. */
+  /**
+   * A candidate waits its rank times this delay before it takes an address that has no holder, or whose holder's Lease
+   * shows a failure.
+   */
   leaseRankDelayMs: 1_000,
-  /** The delay per rank after the failure detector has declared the holder failed. */
+  /** Used instead of `leaseRankDelayMs` when the failure detector has declared the holder failed. */
   detectorRankDelayMs: 100,
-  /** Time for an unresponsive speaker to recover if its node still replies. The kernel keeps forwarding meanwhile. */
+  /**
+   * If the holder's kernel replies but its speaker does not, the other nodes give the speaker this long to recover. The
+   * holder's kernel keeps forwarding traffic meanwhile.
+   */
   speakerRestartGraceMs: 2_000,
   /**
-   * A new holder has this long to start announcing. The failure detector does not probe it for the address before then,
-   * unless it has been seen announcing.
+   * A new holder has this long to start announcing. The failure detectors of other nodes begin to probe the address
+   * after this time, or as soon as they see the holder announce it.
    */
   newRecordGraceMs: 1_000,
   /**
-   * How long a node that announced the address is assumed to hold it, although the record does not name it. After that
-   * the address is probed, in case that node has failed too. An announcement is repeated for 4.4 s, so it is over by
-   * then.
+   * If a node announces an address although the record does not name it, the other nodes treat it as the holder for
+   * this long. They then probe the address, in case that node has failed too. An announcement is repeated for 4.4 s, so
+   * it is over by then.
    */
   trustAnnouncementMs: 5_000,
   /**
-   * When two running nodes cannot reach each other (a broken path) and no third can take over, how long one waits
-   * before taking addresses from the other. Doubles up to the maximum.
+   * A path is broken when two running nodes cannot reach each other. If no third node can take over, each of the two
+   * waits this long before taking addresses from the other. Doubles up to the maximum.
    */
   brokenPathBackoffMs: 30_000,
   brokenPathBackoffMaxMs: 3_600_000,
@@ -69,7 +77,10 @@ export const TIMES = {
    * shows within this time that it is still the holder.
    */
   confirmReadMs: 200,
-  /** Without the API server, a holder that withdrew probes and resumes after (rank + 1) times this delay. */
+  /**
+   * Applies when a holder has withdrawn and cannot reach the API server to read the record. It waits (rank + 1) times
+   * this delay, probes the address, and resumes announcing if no peer replies.
+   */
   resumeRankDelayMs: 100,
   /** The interval between probes of a holder that still replies although it has stopped renewing its Lease. */
   cutOffRetryMs: 3_000,
@@ -82,12 +93,12 @@ export const TIMES = {
   apiRetryMs: 500,
   apiRetryMaxMs: 5_000,
   /**
-   * Only guards against a lost result. The thread that sends probes reports on every one, but rate-limits them, so
-   * 1,000 addresses take 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the
-   * queue forever.
+   * How long the election waits for the result of a probe. The thread that sends probes reports a result for every one,
+   * so this timeout only guards against a lost report. It is long because probes are rate-limited: 1,000 addresses take
+   * 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the queue forever.
    */
   probeTimeoutMs: 60_000,
-  /** Probes from peers make the holder read its record at most once in this interval. */
+  /** When a peer probes the address, the holder rereads the record, but at most once in this interval. */
   peerProbeReadIntervalMs: 5_000,
   /**
    * The minimum time between announcements that defend an address against a foreign host: RFC 5227 section 2.4 (c),
@@ -117,11 +128,12 @@ export const TIMES = {
   /** For this long after this process has stalled, watch events are treated as possibly out of date. */
   stallBacklogMs: 1_000,
   /**
-   * The delay before a voluntary move, in which a holder that could keep the address hands it over: because the pool
-   * prefers another node, or because its own node has a network fault. The delay doubles with each recent move up to
-   * the maximum, and resets after a period without one. That period exceeds the maximum. Otherwise the delay would keep
-   * resetting for a preferred node that fails once an hour, and its addresses would move away and back every hour
-   * forever.
+   * The delay before a voluntary move, in which a holder hands over an address that it could keep. It does so when the
+   * pool prefers another node, or when its own node has a network fault.
+   *
+   * The delay doubles with each recent move up to the maximum, and resets after `voluntaryBackoffResetMs` without a
+   * move. The reset time must exceed the maximum. Otherwise the delay would keep resetting for a preferred node that
+   * fails once an hour, and its addresses would move away and back every hour forever.
    */
   voluntaryBackoffMs: 30_000,
   voluntaryBackoffMaxMs: 3_600_000,
@@ -131,6 +143,9 @@ export const TIMES = {
    * may affect all nodes, which their Leases show a moment later, and a move would then be pointless.
    */
   faultSettleMs: 3_000,
-  /** A successor that cannot hold the address waits this long, so that the previous holder can take it back. */
+  /**
+   * If a node is handed an address that it cannot announce, it waits this long before passing the address on. That
+   * gives the previous holder time to take the address back.
+   */
   declineDelayMs: 1_500,
 } as const;

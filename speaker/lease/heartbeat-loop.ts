@@ -1,6 +1,6 @@
 /**
- * Runs the heartbeat, the state machine that acquires and renews this node's Lease: sends its requests to the API
- * server and reports the resulting events to the speaker.
+ * Runs the heartbeat, the state machine that acquires and renews this node's Lease. This file sends the heartbeat's
+ * requests to the API server, and reports the resulting events to the speaker.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";

@@ -18,8 +18,8 @@ import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 /** A waiting process takes over a Lease once it has seen no renewal for this long. */
 export const TAKE_OVER_MS = 10_000;
 /**
- * The acting process removes `next-instance` after this time, or it could later hand the Lease to a process that
- * crashed while it waited. A process that is still waiting queues again at once. A rolling update normally needs the
+ * The acting process removes `next-instance` after this time. Otherwise it might later hand the Lease to a process that
+ * crashed while waiting. A process that is still waiting queues again at once. A rolling update normally needs the
  * annotation for only a few seconds.
  */
 const NEXT_EXPIRY_MS = 30_000;
@@ -54,10 +54,12 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 }
 
 /**
- * Whether changed node info must be published before the next regular renewal. Every change is urgent except losing or
- * regaining connectivity (by interface, whether other hosts reply). A node without connectivity refrains from taking
- * addresses whether or not it has published that, and a flapping port must not cause extra writes. The first report of
- * connectivity on an interface is still urgent, because other nodes wait for it.
+ * Whether changed node info must be published before the next regular renewal.
+ *
+ * An interface has "connectivity" while other hosts reply to this node's probes on it. Losing or regaining connectivity
+ * is not urgent, so that a flapping port causes no extra writes. The delay is safe, because a node without connectivity
+ * takes no addresses whatever its Lease says. The first report of connectivity on an interface is urgent, because other
+ * nodes wait for it. So is every other change.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
@@ -104,7 +106,9 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
   const nodeInfo = state.nodeInfo ?? {
     interfaces: [],
     proxyReady: true,
+    /** The Service addresses for which this node's kernel replies to ARP or NDP by itself. */
     kernelOwnedAddresses: [],
+    /** The interfaces whose gateway has stopped replying. */
     uplinkLost: [],
     segments: {},
     connectivity: {},

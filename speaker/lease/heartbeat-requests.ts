@@ -3,9 +3,11 @@
  * Lease. Writes are JSON patches (RFC 6902) that test the fields they rely on and touch nothing else, so an annotation
  * written by another process survives every renewal. The API server returns 422 if a test fails.
  *
- * An "instance" is the ID of one speaker process. Besides the node's interfaces and health ("node info"), the
- * annotations hold `next-instance` (a process queued to get the Lease in a rolling update), `previous-instance` (the
- * process that handed it over) and `leaving` (the speaker is shutting down and giving up its addresses).
+ * An "instance" is the ID of one speaker process. The Lease's annotations hold:
+ * - the "node info", which describes the node's interfaces and health;
+ * - `next-instance`, the process that is queued to get the Lease in a rolling update;
+ * - `previous-instance`, the process that handed the Lease over;
+ * - `leaving`, which means that the speaker is shutting down and giving up its addresses.
  */
 import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";

@@ -2,9 +2,15 @@
  * How a speaker process (an "instance") changes its role when it sees a new version of its node's Lease. Part of the
  * heartbeat, the pure state machine that acquires and renews that Lease.
  *
- * The roles are "waiting" (for the Lease), "acting" (the Lease names this process), "handed" (it passed the Lease to
- * the next process on this node), "lost" (another process took it) and "ended". In the Lease, `instance` is the process
- * that holds it, `nextInstance` the one that waits for it, and `previousInstance` the one that passed it on.
+ * The roles are:
+ * - "waiting": this process does not have the Lease yet.
+ * - "acting": the Lease names this process.
+ * - "handed": this process has passed the Lease to the next process on this node.
+ * - "lost": another process has taken the Lease.
+ * - "ended": this process has finished with the Lease.
+ *
+ * In the Lease, `instance` is the process that holds it, `nextInstance` the one that waits for it, and
+ * `previousInstance` the one that passed it on.
  */
 import { compareResourceVersions, higherResourceVersion } from "../../lib/kube/resource-version.ts";
 import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
@@ -17,9 +23,9 @@ export interface Transition {
 }
 
 /**
- * Updates the state after a successful API call, according to the type of call. `applyLease` handles the returned
- * Lease. "queue" and "unqueue" add and remove this process as the one waiting for the Lease; "leaving" marks a speaker
- * that is shutting down.
+ * Updates the state after a successful API call, according to the type of call. The Lease in the response is stored
+ * separately, by `applyLease`. A "queue" call registers this process as waiting for the Lease, and "unqueue" undoes
+ * that. `lease.leaving` means that the speaker is shutting down.
  */
 export function applyCallSuccess(state: HeartbeatState, callType: string | undefined, lease: SpeakerLease): Transition {
   if (callType === "release" || callType === "unqueue")

@@ -41,7 +41,7 @@ export type LeaseCall =
       readonly nodeInfo: SpeakerNodeInfo | undefined;
       /** Sets the `leaving` annotation, which tells other nodes that this speaker is shutting down. */
       readonly leaving: boolean;
-      /** Removes `next-instance`, if it is still the one in `from`. */
+      /** Removes the `next-instance` annotation, unless its value has changed since `from`. */
       readonly removesNextInstance: boolean;
     }
   /** Registers this process as the next instance. "unqueue" withdraws the registration. */
@@ -120,8 +120,8 @@ export type HeartbeatInput =
 export type HeartbeatEffect =
   | { readonly type: "request"; readonly request: number; readonly call: LeaseCall; readonly timeoutMs: number }
   /**
-   * This process acts for the node from now on. `adopt` is the previous instance if that handed the Lease over, in
-   * which case this one inherits its addresses. Otherwise it is "".
+   * This process acts for the node from now on. If the previous instance handed the Lease over, `adopt` is that
+   * instance's ID, and this process inherits its addresses. Otherwise `adopt` is "".
    */
   | { readonly type: "acting"; readonly adopt: string }
   /** Instance `by` now acts for the node: stop announcing everything and exit. */

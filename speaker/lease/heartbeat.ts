@@ -1,13 +1,16 @@
 /**
- * The heartbeat of the speaker (Berth's per-node process): a pure state machine that acquires and renews this node's
- * Lease, and publishes the node's interfaces and health ("node info") in it. It decides which speaker process
- * ("instance") acts for the node, that is, may announce addresses, and detects whether the API server is reachable.
- * heartbeat-loop.ts executes its effects.
+ * The heartbeat of the speaker, Berth's per-node process. This pure state machine acquires and renews the node's Lease,
+ * and publishes the "node info" in it: the node's interfaces and health. It also detects whether the API server is
+ * reachable. heartbeat-loop.ts executes its effects.
  *
- * In a rolling update, the new process registers in the Lease as the "next instance" (the "queue" call, which "unqueue"
- * undoes), and the old one hands the Lease over to it. Without a next instance, a process that shuts down marks the
- * Lease as "leaving", and releases it (clears its holder) once its addresses have moved. The roles of a process, with
- * the causes of each change:
+ * An "instance" is one speaker process. Only the instance that holds the Lease acts for the node, which means that it
+ * may announce addresses. In a rolling update, the new process makes a "queue" call, which registers it in the Lease as
+ * the "next instance". An "unqueue" call undoes that. The old process hands the Lease over to the next instance when it
+ * shuts down. If there is none, it marks the Lease as "leaving", waits until its addresses have moved, and then
+ * releases the Lease by clearing its holder.
+ *
+ * The diagram shows the roles of a process. The labels on the first arrow describe the Lease. For example, a waiting
+ * process starts acting if the Lease is absent, or is held by a dead process of its own pod.
  *
  *     waiting ──absent, released, not renewed for 10 s, own pod's dead process, or handed over──▶ acting
  *     acting ──another instance in the Lease──▶ lost        acting ──SIGTERM and a next instance──▶ handed ──▶ ended
@@ -30,7 +33,8 @@ export const REQUEST_TIMEOUT_MS = 2_000;
 /** A request with no outcome after this long counts as failed, even if the HTTP client never reports back. */
 const REQUEST_LOST_MS = 3_000;
 /**
- * The retry delay after a failure. It is short because recovery cannot begin until the API server has responded once.
+ * The retry delay after a request got no response. It is short because the speaker notices the end of an API outage
+ * only when one of these requests gets a response.
  */
 const RETRY_MS = 1_000;
 /** The first retry delay after the API server rejects a call. It doubles with each rejection, up to RENEW_MS. */
@@ -66,7 +70,7 @@ export function initialHeartbeat(node: string, instance: string, seed: number): 
     refusals: 0,
     apiStatus: "unknown",
     shutdown: "no",
-    /** Whether the speaker has been told that the Lease is marked as leaving. */
+    /** Whether the heartbeat has notified the rest of the speaker that the Lease is marked as leaving. */
     leavingEmitted: false,
     /** Whether this process has registered as the next instance before. */
     queuedOnce: false,
@@ -105,7 +109,10 @@ export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now:
   }
 }
 
-/** Only newer versions from the watch are applied, because it may lag behind this process's own reads and writes. */
+/**
+ * Handles a Lease from the watch. Only a newer version is applied, because the watch may lag behind this process's own
+ * reads and writes.
+ */
 function onObserved(state: HeartbeatState, lease: SpeakerLease | undefined, now: number): HeartbeatStep {
   if (lease === undefined) {
     if (!state.isLeaseKnown || state.lease === undefined) return sendDueCall(state, [], now);
@@ -132,8 +139,8 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   const version = input.lease.meta.resourceVersion;
   const isWrite = sent !== undefined && sent.call.type !== "read";
   const isRenewal = isWrite && sent.call.type !== "queue" && sent.call.type !== "unqueue";
-  // A renewal always produces a new resourceVersion, so even an unchanged one means that etcd was restored from a
-  // backup (a "rollback").
+  // A "rollback" means that etcd was restored from a backup. A renewal always raises the resourceVersion, so after a
+  // renewal even an unchanged version indicates a rollback.
   const rolledBack = indicatesEtcdRestore(version, sent?.highestVersion ?? "", isRenewal);
   if (rolledBack) effects.push({ type: "rollback" });
   if (isRenewal) effects.push({ type: "renewed", resourceVersion: version });
@@ -216,7 +223,7 @@ function callSoonerIfWorkPending(state: HeartbeatState, now: number): HeartbeatS
     return dueBy(isFree || shouldQueue(state, lease) ? now : state.lastRenewalSeenMs + TAKE_OVER_MS);
   }
   if (state.role.type !== "acting") return state;
-  // The Lease must be retaken, or a change is waiting to be written.
+  // Write at once if the Lease no longer names this process, or if the next step of the shutdown is due.
   const canHandOver = state.shutdown !== "no" && lease.nextInstance !== "" && lease.nextInstance !== state.instance;
   if (lease.instance !== state.instance || canHandOver) return dueBy(now);
   if (state.shutdown === "requested" && !lease.leaving) return dueBy(now);
@@ -234,7 +241,7 @@ function onNodeInfo(state: HeartbeatState, nodeInfo: SpeakerNodeInfo, now: numbe
   );
 }
 
-/** Moves the next call forward if the node info has changed in a way that should not wait for the regular renewal. */
+/** Moves the next call to an earlier time if a change to the node info should not wait for the regular renewal. */
 function callSoonerForNodeInfo(state: HeartbeatState, now: number): HeartbeatState {
   if (state.role.type !== "acting" || !hasUrgentNodeInfo(state)) return state;
   return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, state.lastWriteMs + MIN_WRITE_INTERVAL_MS)) };

@@ -5,8 +5,8 @@
  * A Lease has expired when the process that it names has not renewed it for 10 s on this node's monotonic clock. Writes
  * by other processes are no sign of life.
  *
- * A missing renewal means something only while the API watch delivers events. This node's own Lease shows whether it
- * does, since it comes through the same watch and is renewed every 3 s. While our own renewals are not seen, no Lease
+ * A missing renewal means something only while the API watch delivers events. This node tests the watch with its own
+ * Lease, which it renews every 3 s and receives through the same watch. While our own renewals are not seen, no Lease
  * is declared expired. After an API outage, a pause of this process or a dead watch, the age of every Lease restarts
  * when our next renewal is seen. Otherwise all nodes would look dead.
  */
@@ -67,7 +67,7 @@ export type PeersInput =
   | { readonly type: "gone"; readonly node: string }
   /** The API server confirmed our own renewal. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
-  /** Our own renewal got no response, so watch events may be late from now on. */
+  /** The API server did not respond to our own renewal ("pulse"), so watch events may also be late from now on. */
   | { readonly type: "pulse-lost" }
   | { readonly type: "tick" };
 
@@ -143,7 +143,8 @@ export function getLeaseStatus(state: PeersState, node: string, now: number): Le
   const age = msSinceRenewal(state, node, now);
   if (age === undefined) return "unknown";
   if (age >= LEASE_EXPIRY_MS) return "expired";
-  // If the age was restarted after the last renewal, the node may be alive or dead, and we have to wait.
+  // The age may be low only because it restarted after a watch outage. Without a recent renewal, the node may be alive
+  // or dead.
   return peer.present && now - peer.changedMs < LEASE_EXPIRY_MS ? "fresh" : "unknown";
 }
 

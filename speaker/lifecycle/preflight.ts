@@ -45,13 +45,13 @@ export async function speakerPreflight(options: PreflightOptions): Promise<reado
 }
 
 /**
- * Why this process could not take over now; undefined if it could. It must be ready, and registered in the node's Lease
- * as `nextInstance`, the process that waits to replace the current one (`lease.instance`). The registration proves that
- * its writes pass admission control, and that the old speaker will pass the Lease to it.
+ * Why this process could not take over now; undefined if it could. The process must be ready, and must have registered
+ * in the node's Lease as `nextInstance`. That marks it as the replacement for the current process, `lease.instance`.
+ * The registration proves that its writes pass admission control, and that the old speaker will pass the Lease to it.
  *
- * A process that already holds the Lease always passes, since there is no working speaker to protect. A fault such as
- * one failed interface is then left to the readiness probe, which unlike a failed start-up does not restart the
- * container.
+ * The check keeps a faulty process from replacing a working one, so a process that already holds the Lease always
+ * passes. The readiness probe then reports faults such as one failed interface. Unlike a failed start-up, it does not
+ * restart the container.
  * @param instance the ID of this speaker process
  * @param notReady why the speaker is not ready; undefined if it is
  */

@@ -4,9 +4,9 @@
  * this node, it gets the Lease and no address moves. Otherwise the Lease is marked as "leaving", and every address is
  * handed over to another node.
  *
- * One race is known. A new process may start waiting within about 100 ms of the Lease being marked as leaving, when
- * another node has just started announcing an address. The new process did not see that announcement, so it takes the
- * address back a second later.
+ * One race is known. The Lease is marked as leaving, and another node starts announcing an address. Within about 100
+ * ms, a new process starts waiting on this node and gets the Lease. The new process missed the other node's
+ * announcement, so it takes the address back a second later.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 
@@ -16,7 +16,8 @@ import { assertNever } from "../../lib/runtime/errors.ts";
  */
 export const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
 /**
- * Once the next process is acting, both reply to ARP and NDP (with the same MAC) for this long before this one exits.
+ * Once the next process is acting, this one keeps running for this long. Meanwhile both reply to ARP and NDP, with the
+ * same MAC.
  */
 export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
 /** If the Lease is not released within this time, it is left to expire. */
@@ -29,7 +30,7 @@ export type OwnLease =
   /** The previous process still holds the Lease (rolling update), or the first renewal is in flight. */
   | { readonly phase: "waiting" }
   /**
-   * `adopted`: the previous process passed the Lease on while running, so this one inherits its addresses as they are.
+   * `adopted` means that the previous process passed the Lease to this one, which keeps announcing the same addresses.
    */
   | { readonly phase: "acting"; readonly sinceMs: number; readonly adopted: boolean }
   | { readonly phase: "lost" };
@@ -119,8 +120,8 @@ export function advanceShutdown<State extends Lifecycle>(
       return exitIfOverdue({ ...state, shutdown: { ...shutdown, successorActingMs } }, shutdown.sinceMs, now, effects);
     }
     case "handing-over":
-      // A new process started waiting after the Lease was marked as leaving, and now has the Lease. Other nodes that
-      // see this take no addresses over, so stop handing over too.
+      // A new process started waiting after the Lease was marked as leaving, and now has the Lease. Other nodes stop
+      // taking this node's addresses when they see the new process in the Lease, so stop handing addresses over.
       if (inputs.events.includes("lease-transferred")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("leaving")) return { ...state, shutdown: { ...shutdown, leavingPublishedMs: now } };
       if (!inputs.allHandedOver()) return exitIfOverdue(state, shutdown.sinceMs, now, effects);

@@ -23,7 +23,7 @@ interface Entry<T> {
 export interface LinksState {
   /** The number of the dump that is in progress or finished last; 0 before the first. */
   readonly dump: number;
-  /** Which half of the dump is being read; "settled" if no dump is in progress. */
+  /** A dump reads the links first and then the addresses. "settled" means that no dump is in progress. */
   readonly phase: "links" | "addresses" | "settled";
   /**
    * The sequence number of the last dump request that the kernel flagged as inconsistent (NLM_F_DUMP_INTR). Its
@@ -137,10 +137,11 @@ function failoversAfter(state: LinksState, index: number, after?: LinkMessage): 
 }
 
 /**
- * If the changed link is a bond member whose own MAC has stopped working, returns the indexes of the bond and of the
- * VLANs and bridges that share the bond's MAC. A balance-alb bond gives some clients the MAC of a member instead of its
- * own. That MAC stops working when the member fails, leaves the bond or takes over the bond's MAC, and the kernel may
- * raise no event on the bond itself.
+ * Returns the links on which clients may be using a MAC that no longer works, because a bond member changed. They are
+ * the bond itself and the VLANs and bridges that share its MAC.
+ *
+ * A balance-alb bond gives some clients the MAC of a member instead of its own. That MAC stops working when the member
+ * fails, leaves the bond or takes over the bond's MAC. The kernel may raise no event on the bond itself.
  */
 function linksAffectedByMember({ links }: LinksState, index: number, after?: LinkMessage): readonly number[] {
   const before = links.get(index)?.value;

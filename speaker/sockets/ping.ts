@@ -13,9 +13,7 @@ export interface Pong {
   readonly roundTripMs: number;
 }
 
-/**
- * Used as the sequence number. Together with the process ID, it distinguishes our replies from those to other programs.
- */
+/** The ICMP sequence number. With the process ID as the ICMP identifier, it matches a reply to our request. */
 let requestCount = 0;
 
 /**

@@ -69,8 +69,8 @@ export class Rtnetlink {
     const links = listLinks(this.#state);
     if (links === undefined) return undefined;
     // A link can be deleted and recreated with identical properties, which breaks the sockets bound to it. So the
-    // fingerprint includes the numbers of removals and of dumps (a dump follows lost events), and a change in either
-    // makes the caller check its sockets. `rejoins` and `takeFailovers` below explain the other two counters.
+    // fingerprint also counts link removals. It counts dumps too, because a dump follows lost events, which may have
+    // included a removal. For the other two counters, see `rejoins` and `takeFailovers`.
     const { dump, removals, rejoins, failovers } = this.#state;
     const fingerprint = JSON.stringify([dump, removals, [...rejoins], [...failovers], links]);
     if (fingerprint === this.#lastReported) return undefined;

@@ -21,9 +21,7 @@ export interface InterfaceInfo {
   readonly mac: string;
   /** For a bond, the MACs of its ports, from which its frames may also come. */
   readonly bondMacs?: readonly string[] | undefined;
-  /**
-   * The addresses for which the kernel does proxy ARP here: those in the interface's subnets, those outside, or both.
-   */
+  /** Whether the kernel does proxy ARP on this interface for addresses inside its subnets, outside them, or both. */
   readonly proxyArp?: readonly ProxyArpScope[] | undefined;
   /** The addresses of the interface's default gateways. */
   readonly gateways?: readonly string[] | undefined;
@@ -205,9 +203,9 @@ export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): 
  * their subnets. If neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled
  * alike and compare names.
  *
- * If nodes without subnets name their interfaces differently, they do not match. That only costs extra traffic. Nodes
- * on a segment normally divide up the work of probing each other to detect failures. Without a match, every node probes
- * every peer that announces an address there.
+ * If nodes without subnets name their interfaces differently, this function wrongly returns false. That only costs
+ * extra traffic. Nodes that know that they share a segment divide up the work of probing each other to detect failures.
+ * Otherwise every node probes every peer that announces an address there.
  */
 export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean {
   if (own.subnets.some((subnet) => peer.subnets.includes(subnet))) return true;

@@ -1,7 +1,7 @@
 /**
  * Finds the virtual IPs for which this node's kernel replies to ARP or NDP by itself, because it has them as local
  * addresses. Normally the speakers (Berth's agents on the nodes) elect one node to reply for an address. A kernel
- * replies whichever node was elected, so the speakers cannot control where the traffic for these addresses goes.
+ * ignores that election, so the speakers cannot control where the traffic for these addresses goes.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import { type IpRange, parseRange, rangeContains } from "../../../lib/address/range.ts";
@@ -58,9 +58,9 @@ export function parseNetworkRanges(networks: readonly string[]): readonly IpRang
 }
 
 /**
- * Returns the addresses for which the kernel replies, sorted. It always replies for an address that is assigned to the
- * interface that would announce it. For an address on another device (such as kube-ipvs0) or covered by a local route,
- * it replies to ARP unless arp_ignore is 1 or more (Linux, ip-sysctl), and never to NDP.
+ * Returns the addresses for which the kernel replies, sorted. The kernel always replies if the address is assigned to
+ * an interface on which Berth would announce it. An address can also be local through another device, such as
+ * kube-ipvs0, or through a route. The kernel then replies only to ARP, and only if arp_ignore is 0 (Linux, ip-sysctl).
  */
 export function findKernelAnsweredAddresses(vips: readonly VirtualIP[], kernel: KernelNetworkState): readonly string[] {
   return vips

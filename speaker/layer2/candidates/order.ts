@@ -40,11 +40,11 @@ export interface SpeakerStatus {
   readonly interfaces: readonly NodeInterface[];
   /** kube-proxy on the node is healthy, or is not installed. */
   readonly proxyReady: boolean;
-  /** Addresses for which the node's kernel replies by itself, with or without a speaker. */
+  /** Service addresses that the node's kernel treats as its own. It replies to ARP and NDP for them by itself. */
   readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
-  /** By interface, whether any other host replies to the node there. */
+  /** For each interface, whether any other host replies to the probes that the node sends on it. */
   readonly connectivity: Readonly<Record<string, boolean>>;
   /**
    * Whether the node may announce as a last resort while it has the label
@@ -72,12 +72,12 @@ export interface Candidate {
    */
   readonly isolated: boolean;
   /**
-   * 1 if the Node has the exclude label, 2 if it has the annotation berth.dev/drained (an operator wants its addresses
-   * moved away), otherwise 0. A node comes after all nodes with a lower value, even unhealthy ones, and announces only
-   * if none of them can.
+   * Normally 0. It is 1 if the Node has the exclude label. It is 2 if the Node is drained: an operator has set the
+   * annotation berth.dev/drained to move its addresses away. A node ranks below all nodes with a lower value, even
+   * unhealthy ones, and announces only if none of them can.
    *
-   * It is listed even while better candidates exist. A dead node stays on the list until its Lease expires, so a
-   * last-resort node that was added only to an empty list would take over ten seconds late.
+   * Such a node is a candidate even while better ones exist. Otherwise it would take over from the last of them ten
+   * seconds late, because a dead node remains a candidate until its Lease expires.
    */
   readonly lastResort: LastResortRank;
   /**
@@ -89,8 +89,8 @@ export interface Candidate {
   /** The node's score from the pool's `l2.preferred`. Higher scores come first. */
   readonly preference: number;
   /**
-   * If set, and this node is the holder, it should hand the address over (a planned move) to a node without a fault.
-   * Covers only those causes of demotion that break traffic.
+   * Set if the node is demoted for a reason that breaks traffic. A holder with a fault should hand the address over to
+   * a node without one.
    */
   readonly fault: FaultReason | undefined;
 }
@@ -118,8 +118,8 @@ export interface AddressInfo {
 /**
  * Ranks the nodes that may hold the address. The criteria, most significant first:
  * - isolated nodes come last;
- * - before them come drained nodes, and before those nodes with the exclude label;
- * - demoted nodes come after healthy ones;
+ * - ordinary nodes come first, then nodes with the exclude label, then drained nodes;
+ * - healthy nodes come before demoted ones;
  * - the pool's preference;
  * - rendezvous hashing of the address and the node name.
  */
@@ -178,8 +178,8 @@ function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate
 }
 
 /**
- * Whether the node is drained while another candidate is not. Even a user's request (berth.dev/move-to) does not move
- * an address to it then.
+ * Whether the node is drained while another candidate is not. No address moves to such a node, even if a user requests
+ * that with berth.dev/move-to.
  */
 export function isDrainedAndReplaceable(candidate: Candidate, ordered: readonly Candidate[]): boolean {
   return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
@@ -212,7 +212,7 @@ export function clusterExclusion(
   { name, node, speaker }: ClusterNode,
 ): ExclusionReason | undefined {
   if (!address.endpoints.hasServices) return "no-service";
-  // If the node has no speaker, a later rule reports that instead of the label.
+  // A node without a speaker is not excluded for having the exclude label. A later rule reports "no-speaker".
   const rules = {
     nodeSelector: address.l2.nodeSelector,
     strictExcludeLabel: speaker?.announcesDespiteExcludeLabel === false,
@@ -221,8 +221,8 @@ export function clusterExclusion(
 }
 
 /**
- * A kernel that has the address as its own replies with the node's MAC whichever node is the holder. Such a node can
- * neither take the address over nor give it up.
+ * If the address is configured on a node, its kernel replies to ARP and NDP for it, even when another node is the
+ * holder. Such a node can neither take the address over nor give it up.
  */
 export function kernelExclusion(
   kernelOwnedAddresses: ReadonlySet<string>,

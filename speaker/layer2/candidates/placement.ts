@@ -43,13 +43,13 @@ export interface ClusterSnapshot {
   readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces of this node whose gateway has stopped replying. */
   readonly uplinkLost: ReadonlySet<string>;
-  /** By interface, the clients whose packets this node's reverse path filter drops. */
+  /** By interface, whether this node's reverse path filter drops packets from all clients or only from routed ones. */
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
   /** By interface of this node, whether any other host replies there. */
   readonly connectivity: Readonly<Record<string, boolean>>;
   /**
-   * Whether this node may announce addresses that no other node can, even while it has the label
-   * node.kubernetes.io/exclude-from-external-load-balancers.
+   * Whether this node may announce an address despite the label
+   * node.kubernetes.io/exclude-from-external-load-balancers. It does so only if no other node can announce the address.
    */
   readonly announcesDespiteExcludeLabel: boolean;
   /** Endpoints by `namespace/name` of the Service. */
@@ -65,17 +65,15 @@ export interface UsableInterface {
   readonly mac: string;
   /** Set if the Node has the NetworkUnavailable condition, or this interface's gateway has stopped replying. */
   readonly fault?: FaultReason | undefined;
-  /**
-   * The clients whose packets the reverse path filter drops on this interface, even though the address is announced.
-   */
+  /** Set if the reverse path filter drops packets from clients on this interface. The address is still announced. */
   readonly reversePathDrop?: ReversePathDrop | undefined;
 }
 
 /** Whether, and on which interfaces, this node may hold an address. */
 export interface Eligibility {
   /**
-   * Why this node may not hold the address, if its Node object, the endpoints or its kernel's own addresses rule it
-   * out.
+   * Why this node may not hold the address; undefined if it may. For example, the Service has no endpoints, or this
+   * node's kernel already replies for the address.
    */
   readonly exclusion: ExclusionReason | undefined;
   /** The interfaces that have carrier and may announce the address, best first. */
@@ -158,10 +156,11 @@ export function computePlacement(
 
 /**
  * Whether `node` is responsible for an address that no node can hold. One speaker must report why, and probe whether a
- * host outside the cluster uses the address. That is the first live speaker in the order given by rendezvous hashing,
- * chosen from the nodes that match the pool's selector and interfaces if there are any, and otherwise from all nodes.
- * If speakers disagree about which nodes are alive, two may both report. They write the same message, so the worst
- * outcome is a redundant write.
+ * host outside the cluster uses the address.
+ *
+ * Rendezvous hashing picks that speaker from the live nodes that match the pool's selector and interfaces. If none
+ * match, it picks from all live nodes. Speakers may disagree about which nodes are alive, so two may report. They write
+ * the same message, so the worst outcome is a redundant write.
  */
 function isReportingNode({ address, ip, l2 }: AddressInfo, node: string, nodes: readonly ClusterNode[]): boolean {
   const liveNodes = nodes.filter(({ speaker }) => speaker !== undefined && !speaker.expired && !speaker.leaving);

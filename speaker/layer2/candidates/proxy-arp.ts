@@ -1,8 +1,8 @@
 /**
- * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, a kernel that has IP forwarding on (as
- * every Kubernetes node does) replies on one interface for the addresses that it routes through another (Linux,
- * arp_fwd_proxy). That draws clients away from the holder (the node elected to announce the address), and with
- * externalTrafficPolicy Local their traffic is dropped.
+ * Detects nodes that reply for a virtual IP by proxy ARP. With proxy_arp set, the kernel replies on one interface for
+ * the addresses that it routes through another (Linux, arp_fwd_proxy). This needs IP forwarding, which every Kubernetes
+ * node has on. Such replies draw clients away from the holder, the node elected to announce the address. With
+ * externalTrafficPolicy Local, the traffic of those clients is dropped.
  *
  * Proxy ARP is only reported to the user, and never bars a node from announcing. The detection can be wrong, because we
  * read only the main routing table, and a wrong guess must not stop an address from being announced.
@@ -21,10 +21,12 @@ export interface ArpProxy {
 }
 
 /**
- * Sets `proxyArp` on each link to the addresses for which its kernel does proxy ARP: "subnets" (those in the link's own
- * subnets) if those subnets are routed through another link, and "others" (all the rest) if the default route is. Only
- * these routes are considered. Other routes come and go with pods, and each change would have to be published in this
- * node's Lease.
+ * Sets each link's `proxyArp` field, which says for which addresses the kernel does proxy ARP on that link:
+ * - "subnets": addresses in the link's own subnets. Set if those subnets are routed through another link.
+ * - "others": all other addresses. Set if the default route goes through another link.
+ *
+ * More specific routes through other links are ignored. They come and go with pods, and each change would have to be
+ * published in this node's Lease.
  * @param routes4 the contents of /proc/net/route
  * @param settings the effective proxy_arp value by interface
  */
@@ -52,9 +54,9 @@ export function withProxyArp(
 }
 
 /**
- * Finds the first other node that replies for the address by proxy ARP, whether or not that node may announce it. This
- * node is skipped, because the result is reported by the holder, and proxy replies from the holder lead to the right
- * node anyway.
+ * Finds the first other node that replies for the address by proxy ARP, whether or not that node may announce it.
+ * `ownNode` is skipped because only the holder reports the result. Proxy replies from the holder do no harm, since they
+ * lead clients to the right node.
  */
 export function findArpProxy(
   ip: Ip,

@@ -89,7 +89,7 @@ export function reversePathDropMessage(
   // sysctl writes a dot in an interface name, as in eth0.7, as a slash.
   const setting = `net.ipv4.conf.${location.interface.replaceAll(".", "/")}.rp_filter`;
   if (drop.endsWith("-unnumbered")) {
-    // The kernel uses the larger of the two values, so both have to be 0.
+    // The kernel uses the larger of the `all` value and the interface's own, so both have to be 0.
     return (
       `the kernel on node ${location.node} drops packets from ${clients} on ${location.interface} because the interface has no IPv4 address ` +
       "and no route back to them (reverse path filtering, even in loose mode). On that node, run " +

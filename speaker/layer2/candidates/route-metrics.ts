@@ -1,7 +1,7 @@
 /**
- * Finds the metric of the route to each of the node's connected subnets. The kernel reports it with the address
- * (IFA_RT_PRIORITY) only if it was asked to create the route with a metric. NetworkManager and systemd-networkd add the
- * route themselves, and then the metric is only in the routing table.
+ * Finds the metric of the route to each of the node's connected subnets. The kernel reports the metric as an attribute
+ * of the address (IFA_RT_PRIORITY) only if the address was added with one. NetworkManager and systemd-networkd add the
+ * route separately, and then the metric is only in the routing table.
  */
 import { ipToBytes } from "../../../lib/address/ip.ts";
 import { cidrRange, parseCidr } from "../../../lib/address/range.ts";
@@ -14,8 +14,8 @@ const ALL_ONES_4 = 0xffff_ffffn;
 
 /**
  * Returns the links with the route metric filled in for each address that has none. Berth prefers to announce Service
- * addresses on the interface with the lowest metric. An address without a route gets the highest metric: tools that add
- * routes themselves do so after adding the address, and the interface must not be preferred during that moment.
+ * addresses on the interface with the lowest metric. An address without a route gets the highest metric. Some tools add
+ * the address first and its route a moment later, and the interface must not be preferred in between.
  * @param routes4 the contents of /proc/net/route
  * @param routes6 the contents of /proc/net/ipv6_route
  */

@@ -3,8 +3,9 @@
  * Service addresses (VIPs) that they announce. A burst probes one target every 10 ms, until it replies or sixteen
  * probes in a row are lost. The target is then declared failed, which is called a verdict.
  *
- * Each target is probed continuously by three nodes, its watchers. A watcher starts a burst when a probe is lost, and
- * broadcasts the fifth probe. That broadcast is the alarm: it makes the nodes that receive it start a burst too.
+ * Each target is probed continuously by three nodes, its watchers. A watcher starts a burst when a probe is lost. It
+ * sends the fifth probe of the burst as a broadcast, called the alarm. Nodes that receive the alarm start their own
+ * burst to the same target.
  *
  * A burst also probes the target's own node address, and witnesses: other hosts whose replies show that this node is
  * still connected.
@@ -40,9 +41,9 @@ export interface TargetContext {
 }
 
 /**
- * The witnesses are split into this many groups. Each of the last twelve probes of a burst is accompanied by probes to
- * one group, so each witness is probed up to three times. Most bursts end with a reply within the first four probes,
- * and so cause no witness traffic.
+ * The witnesses are split into this many groups. With each of the last twelve probes of a burst, this node also probes
+ * one group. Each witness is therefore probed up to three times. Most bursts end with a reply within the first four
+ * probes, and so cause no witness traffic.
  */
 const WITNESS_GROUPS = 4;
 
@@ -99,11 +100,12 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Only the target's three watchers may broadcast (`plan.watched` means that this node is one), because all other nodes
- * may run a burst at the same time. Each would broadcast four probes, so one failure among 300 nodes would send every
- * node 1,200 broadcasts in a second. Broadcasts are needed in case a switch has learned the target's MAC on the wrong
- * port, where unicast probes are lost. The watchers' broadcasts are enough for that: a live target replies to them, and
- * the switches relearn its port from those replies.
+ * Whether this node may broadcast probes for the target. Only the target's three watchers may, and `plan.watched` means
+ * that this node is one of them.
+ *
+ * Unicast probes are lost if a switch has learned the target's MAC on the wrong port. A broadcast still reaches the
+ * target, and the switch relearns the port from the reply. The watchers' broadcasts are enough for that. If every node
+ * broadcast four probes of its burst, one failure among 300 nodes would send each node 1,200 broadcasts in a second.
  */
 function mayBroadcast(target: Target): boolean {
   return target.plan.watched;
@@ -125,7 +127,8 @@ function isDeclaredFailed(target: Target, address: string): boolean {
 }
 
 /**
- * Probes the witnesses and, four times per burst, the target's node address. A watcher broadcasts the last of the four.
+ * Probes the witnesses. Four times per burst, also probes the target's node address. A watcher broadcasts the fourth of
+ * those probes.
  */
 function probeNodeAndWitnesses(context: TargetContext, before: Burst, unansweredProbes: number): Burst {
   const nodeIp = nodeAddress(context.target);

@@ -21,9 +21,9 @@ import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
  * An interface is isolated once probes have been lost for this long without any reply. The delay gives a switch time to
  * relearn its MAC table.
  *
- * Detection takes longer on a node that probes no peer continuously. Its only probes are the periodic ones, which go to
- * all targets in quick succession and then pause, for longer the more targets there are. It notices within 6.2 s with
- * up to about 30 targets, within 17 s with 100 and within 24 s with 300.
+ * The failure detector probes some targets continuously and the rest only in periodic rounds. A node that has only the
+ * rounds takes longer to notice isolation, because the pause between rounds grows with the number of targets. It
+ * notices within 6.2 s with up to about 30 targets, within 17 s with 100 and within 24 s with 300.
  */
 export const ISOLATED_AFTER_MS = 3_000;
 /**
@@ -78,12 +78,12 @@ export function recordLosses(
 }
 
 /**
- * Whether enough probes were lost to targets that ought to reply. Such a target is a gateway or a node whose Berth
- * agent is renewing its Lease (both have `countsForQuorum` set), and has an address of its own that can be probed.
+ * Whether enough probes were lost to targets that ought to reply. These are the gateway and the nodes whose Berth agent
+ * is renewing its Lease, and their `countsForQuorum` is set. A target must also have an address of its own to probe.
  *
- * A target is left out as switched off if it stopped replying a minute or more before the interface's last reply from
- * any host. Measuring from the current time instead would leave out every target after this node was paused for a
- * minute.
+ * A target does not count if it seems to be switched off. That is assumed if other hosts on the interface went on
+ * replying for a minute or more after the target's last reply. The current time plays no part, or every target would
+ * seem to be off after this node was paused for a minute.
  */
 function hasEnoughLosses(
   lost: ReadonlyMap<string, number>,

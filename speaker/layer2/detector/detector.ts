@@ -226,7 +226,7 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
   };
   if (!isProbedContinuously(target)) {
-    // This node is not a watcher, so it does not repeat its verdict. It only needs a tick for the verdict to expire.
+    // Only a watcher reports its verdict repeatedly. This node needs a tick only so that its verdict can expire.
     return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
   }
   return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
@@ -234,9 +234,9 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
 
 /**
  * What remains of a verdict after the watch plan has changed the target's VIPs.
- * - A VIP that the target no longer holds is removed from the verdict. If it returns to the target, only a new burst
- *   can declare it failed. The same happens when a VIP is reassigned to the same target, because it leaves the plan
- *   until the target announces it.
+ * - A VIP that the target no longer holds is removed from the verdict. If the VIP comes back, only a new burst can
+ *   declare it failed. A VIP that is reassigned to the same target is removed too, because the plan omits it until the
+ *   target announces it.
  * - A `silent` verdict ends if the target holds new VIPs. Its speaker may have recovered unnoticed, and those VIPs have
  *   not been probed.
  */
@@ -308,7 +308,7 @@ function onDetectorReply(step: StepContext, reply: DetectorReply): void {
       onReply(context, reply.address);
     });
   }
-  // A peer replied "instead" of the unresponsive target, to a probe that was broadcast. It has taken the VIP over.
+  // A peer replied to a broadcast probe for a VIP of the unresponsive target, so that peer has taken the VIP over.
   if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
 }
 
@@ -342,7 +342,7 @@ function extendDeadlines(step: StepContext, stallMs: number): void {
       updated.pending = updated.pending.map((probe) =>
         probe.isLost ? probe : { ...probe, sentMs: probe.sentMs + stallMs },
       );
-    // The target may have recovered during the stall. `isStale` has it probed again before the verdict is repeated.
+    // The target may have recovered during the stall. A stale verdict is reported again only after a new probe.
     if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
       updated.verdict = { ...updated.verdict, isStale: true };
     storeTarget(step, updated);
@@ -354,7 +354,7 @@ function discardAllPendingProbes(step: StepContext): void {
   for (const target of step.targets.values()) {
     const updated: MutableTarget = { ...target };
     discardPendingProbes(updated);
-    // Count the discarded probes for the node's own address as never sent, so that the burst does not wait for them.
+    // Count the discarded probes for the target's own IP as never sent, so that the burst does not wait for them.
     if (updated.burst !== undefined)
       updated.burst = { ...updated.burst, nodeSent: updated.burst.nodeLost, dueAt: Math.max(updated.burst.dueAt, now) };
     if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, isStale: true };

@@ -3,9 +3,9 @@
  * is for a Service address (VIP), which the target's speaker process replies to. A "node" probe is for the target's own
  * address, which its kernel replies to.
  *
- * A healthy target is probed every 100 ms. A lost probe starts a burst of rapid probes, and sixteen consecutive losses
- * lead to a verdict, which is reported repeatedly while it lasts: `gone` (nothing replies), `silent` (only the kernel
- * replies) or `addresses` (only some VIPs get no reply).
+ * A healthy target is probed every 100 ms. A lost probe starts a burst of rapid probes. Sixteen consecutive losses lead
+ * to one of three verdicts: `gone` (nothing replies), `silent` (only the kernel replies) or `addresses` (only some VIPs
+ * get no reply). The detector reports a verdict repeatedly while it lasts.
  *
  * A burst's `suspect` is the VIP that started it. Once the target replies for another VIP, only the suspect is probed
  * (`isSuspectOnly`). A target's `reported` is the last verdict reported, which is kept until its recovery is reported.
@@ -47,12 +47,12 @@ import {
 
 /** A gateway's recovery is reported at most once in this interval. */
 const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
-/** Limits keepalive probes to ten a second in total, however many targets there are. */
+/** A keepalive is an occasional "node" probe that every target gets. At most ten are sent per second in total. */
 const KEEPALIVE_SPACING_MS = 100;
 /** A node that has been gone for longer than this is assumed to be switched off rather than paused. */
 const PAUSE_MAX_MS = 600_000;
 
-/** The time until a target's next keepalive probe, which is for its node address. */
+/** The time until a target's next keepalive. */
 export function keepaliveDelayMs(intervalMs: number, targetCount: number): number {
   return Math.max(intervalMs, targetCount * KEEPALIVE_SPACING_MS);
 }
@@ -109,9 +109,9 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
   }
   // A target that has never replied cannot be declared failed, since its missing replies prove nothing.
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
-  // If the target has never replied for a VIP, the network may be filtering such replies, so this loss proves nothing.
-  // Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are lost.
-  // `false` means that the burst was not prompted by another node.
+  // If the target has never replied for any VIP, the network may be filtering replies for VIPs, and this loss proves
+  // nothing. Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are
+  // lost. `false` means that the burst was not prompted by another node.
   if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
   else context.nodesToProbe.push(target.key);
 }
@@ -174,8 +174,8 @@ export function onReply(context: TargetContext, address: string): void {
   if (probe === undefined) return;
   const { node, reportedUsGone } = target.plan;
   if ((isFirst && node !== "") || reportedUsGone)
-    // "met" reports that this node and the peer reach each other. It is sent on the peer's first reply, and on a reply
-    // from a peer that has declared this node gone.
+    // "met" tells this node's main thread that the peer is reachable. It is emitted on the peer's first reply, and on a
+    // reply from a peer that has declared this node gone.
     context.effects.push({ type: "met", node, interface: target.segment.interface });
   if (address === nodeAddress(target)) noteKernelReply(target, now);
   else if (probe.kind === "vip") target.hasSpeakerReplied = true;
@@ -201,9 +201,9 @@ function noteKernelReply(target: MutableTarget, now: number): void {
 }
 
 /**
- * A gateway that replies again suggests that a network partition has healed. The hosts behind it have missed the
- * gratuitous ARPs sent meanwhile, so a report makes this node announce its addresses again. Reports are rate-limited so
- * that a flapping gateway cannot make the nodes announce endlessly.
+ * A gateway that replies again suggests that a network partition has healed. Hosts on the other side missed this node's
+ * gratuitous ARPs meanwhile. Reporting the recovery makes this node announce its addresses again. The reports are
+ * rate-limited so that a flapping gateway cannot make the nodes announce endlessly.
  */
 function mayReportGatewayRecovery(target: Target, now: number): boolean {
   return now >= target.lastRecoveryMs + GATEWAY_RECOVERY_INTERVAL_MS;

@@ -3,8 +3,8 @@
  * operations on it. The detector runs in a worker thread and reports to the main thread, which decides which addresses
  * to take over. Times are monotonic milliseconds.
  *
- * - A VIP is a Service address that the target announces. Its speaker process replies for VIPs, and its kernel for the
- *   node's own address.
+ * - A VIP is a Service address that the target announces. On the target, Berth's speaker process replies to probes for
+ *   VIPs, and the kernel replies to probes for the node's own address.
  * - A target's watchers are the three nodes that probe it continuously.
  * - A burst is a run of rapid probes that follows a lost probe. It also probes witnesses: other hosts whose replies
  *   show that this node is still connected.
@@ -30,7 +30,7 @@ export const REPLY_TIMEOUT_MAX_MS = 1_000;
  * ms, depending on when between two probes it dies (over 200 such moments: p50 292 ms, p99 339 ms).
  */
 export const LOSSES_FOR_VERDICT = 16;
-/** The fifth probe of a burst is broadcast. This is the alarm, which makes the other nodes probe the target too. */
+/** The fifth probe of a burst is broadcast and serves as an alarm: other nodes that receive it probe the target too. */
 export const ALARM_PROBE_NUMBER = 5;
 /** This many probes at the end of a burst are broadcast, for different addresses. */
 export const FINAL_BROADCAST_PROBES = 3;
@@ -46,8 +46,8 @@ const KEEP_LOST_PROBES_MS = 1_000;
 /** How often each target's own address is probed. A target must have replied once before it can be declared failed. */
 export const KEEPALIVE_INTERVAL_MS = 3_000;
 /**
- * A target that replies after being unresponsive for this long, and for this many probes, is reported as recovered even
- * if there was no verdict. It may have been frozen, like a paused VM, and missed gratuitous ARPs in the meantime.
+ * If a target replies after missing at least this many probes over at least this time, it is reported as recovered,
+ * even if there was no verdict. It may have been frozen, like a paused VM, and missed gratuitous ARPs in the meantime.
  */
 export const ABSENCE_MIN_MS = 1_500;
 export const ABSENCE_MIN_LOSSES = 4;
@@ -70,9 +70,10 @@ export interface Burst {
   /** The target replied for another VIP, so only the suspect address is probed from now on. */
   readonly isSuspectOnly: boolean;
   readonly startedByAlarm: boolean;
-  /** `lost` and `sent` count the burst's VIP probes. The three fields after them are about its node address probes. */
+  /** `lost` and `sent` count the burst's probes for VIPs. */
   readonly lost: number;
   readonly sent: number;
+  /** `nodeSent`, `nodeLost` and `nodeReplied` describe the burst's probes for the target's own address. */
   readonly nodeSent: number;
   readonly nodeLost: number;
   readonly nodeReplied: boolean;
@@ -184,8 +185,8 @@ export function nodeAddress({ plan, segment }: Target): string {
 }
 
 /**
- * Whether a probe for `nodeAddress` must get a reply while the node is reachable. An address that belongs to another of
- * the target's interfaces (`isBorrowed`) is only relied on once it has been replied for.
+ * Whether the target is sure to reply to a probe for `nodeAddress` while it is reachable. If the address belongs to
+ * another of the target's interfaces (`isBorrowed`), the target must have replied for it at least once.
  */
 export function canProbeNodeAddress(target: Target): boolean {
   return target.plan.isBorrowed === true ? target.hasKernelReplied : nodeAddress(target) !== "";
@@ -275,8 +276,8 @@ export function matchReply(
   if (found === undefined) return undefined;
   const { burst } = target;
   const shouldKeep = (probe: PendingProbe): boolean => {
-    // Keep the probes for a VIP that is under suspicion, or declared failed, on its own. A reply for another VIP says
-    // nothing about it.
+    // If a single VIP is under suspicion or has been declared failed, keep its probes. A reply for another VIP says
+    // nothing about that one.
     const isForSuspect = burst?.isSuspectOnly === true && probe.address === burst.suspect && address !== burst.suspect;
     const isForFailedVip =
       target.verdict?.kind === "addresses" &&

@@ -104,8 +104,8 @@ export type DetectorInput =
   /** The replies and alarms received in one iteration of the worker thread's loop. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly DetectorReply[]; readonly alarms: readonly Alarm[] }
   /**
-   * Received frames may have been missed, because a receive queue overflowed, or because this process did not run for a
-   * while and its worker thread then stopped replying. Pending probes prove nothing and must not count as lost.
+   * This node may have missed incoming frames, because a receive queue overflowed or because this process stalled.
+   * Pending probes prove nothing and must not count as lost.
    */
   | { readonly type: "gap" }
   /** A timer is due, and every frame that has arrived has been read. */
@@ -126,18 +126,21 @@ export interface Verdict {
   readonly node: string;
   readonly interface: string;
   readonly kind: VerdictKind;
-  /** The target's kernel cannot be probed, so `silent` may also mean that either node is cut off. */
+  /**
+   * This node cannot probe the target's own address. `silent` may then also mean that the target or this node is
+   * disconnected.
+   */
   readonly isKernelUnknown?: boolean;
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**
-   * The number of hosts that count for the quorum and replied in time, including this node. Compared with `stations`,
-   * it shows whether this node is itself cut off or on the minority side of a partition.
+   * This node plus the probed hosts that count for the quorum and replied in time. If `seen` is a small part of
+   * `stations`, this node is itself cut off, or on the minority side of a partition.
    */
   readonly seen: number;
   /**
-   * The number of hosts ("stations") that `seen` is out of: the probed hosts that count for the quorum, this node and
-   * the unresponsive target.
+   * The total that `seen` is compared with: this node, the unresponsive target, and all probed hosts that count for the
+   * quorum.
    */
   readonly stations: number;
   /**
@@ -158,8 +161,8 @@ export type DetectorEffect =
    */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
   /**
-   * A probe for a VIP was meant for the unresponsive target, but a different node replied instead, so that node has
-   * already taken the VIP over. Unlike the "heard" input, this effect reports that single reply to the caller.
+   * This node probed the unresponsive target for a VIP, and a different node replied. That node has therefore already
+   * taken the VIP over. The effect passes its reply on to the caller.
    */
   | ({ readonly type: "heard"; readonly how: "instead" } & DetectorReply)
   /**

@@ -1,13 +1,14 @@
 /**
- * Handles a target (a peer node that the failure detector probes) after a burst of rapid probes to it was lost. The
- * finding is called a verdict, and has one of three kinds:
+ * The failure detector probes other nodes, called targets. This file handles a target that did not reply to a burst of
+ * rapid probes. The detector's finding is called a verdict, and has one of three kinds:
  * - `gone`: nothing replies.
  * - `silent`: the node's kernel replies, but its speaker process does not reply for its Service addresses (VIPs).
  * - `addresses`: only some of its VIPs get no reply.
  *
- * The three nodes that probe the target continuously (its watchers) repeat the verdict until the target replies. Other
- * nodes only probed it after an alarm (a watcher's broadcast probe), and report the verdict once. Each report counts
- * the replies of witnesses: other hosts that are probed to show that this node itself is still connected.
+ * Three nodes, the target's watchers, probe it continuously. They keep reporting their verdict until the target
+ * replies. Other nodes probe the target only after an alarm, which is a broadcast probe from a watcher. They report
+ * their verdict once. A node also probes other hosts, called witnesses, to check that it is still connected itself.
+ * Each report says how many witnesses replied.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
@@ -26,15 +27,17 @@ import type { VerdictKind } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
 /**
- * The main thread, to which the detector's worker thread reports, acts on a verdict for this long. A verdict on a
- * target that this node does not watch expires after the same time.
+ * The detector runs in a worker thread and reports verdicts to the main thread, which acts on each report for this
+ * long. If this node is not a watcher of the target, the detector also drops the verdict after this time.
  */
 const VERDICT_TTL_MS = 3_000;
 /**
- * When a node that is not a watcher rechecks a target whose kernel still replies. Such a target has two seconds to
- * recover before its addresses are taken over. Its watchers probe it throughout. Other nodes may number hundreds, so
- * each sends only three probes, 1.7 to 1.9 s after its verdict, which lets the last reply arrive within the two
- * seconds. The target can then receive over 300 probes in a second, which its kernel can handle.
+ * How long after its verdict a node that is not a watcher probes the target again. This applies only if the target's
+ * kernel still replies. Such a target has two seconds to recover before its addresses are taken over.
+ *
+ * The watchers probe throughout those two seconds. There may be hundreds of other nodes, so each sends only three
+ * probes, 1.7 to 1.9 s after its verdict. The last reply then still arrives in time. The target can receive over 300
+ * probes in a second, which its kernel can handle.
  */
 const RECHECK_DELAY_MS = 1_700;
 const RECHECK_DURATION_MS = 200;
@@ -102,8 +105,8 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
 }
 
 /**
- * Probes the next VIP. If the verdict is `gone` or `silent`, also probes the node address, and a watcher broadcasts one
- * probe a second as an alarm, so that nodes that missed the first alarm notice the failure too.
+ * Probes the next VIP. If the verdict is `gone` or `silent`, also probes the node address. For those two kinds, a
+ * watcher repeats the alarm once a second, for nodes that missed the first one.
  */
 export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
@@ -166,7 +169,7 @@ export function applyReplyToVerdict(
     case "addresses": {
       applyReplyToBurst(target, probeKind, address);
       const addresses = verdict.addresses.filter((vip) => vip !== address);
-      // Check the reported verdict, which may list a VIP that the active one no longer does.
+      // The verdict last reported to the main thread may list a VIP that `verdict` no longer does, so check that one.
       if (target.reported?.addresses.includes(address) !== true) return;
       target.verdict = { ...verdict, addresses, reportAt: now };
       if (addresses.length === 0) reportRecovery(context);

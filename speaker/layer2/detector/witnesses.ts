@@ -23,15 +23,17 @@ import type { Verdict } from "./types.ts";
 
 /**
  * On a larger segment only a sample of this size is probed, chosen by a hash of the suspect's key. The minority side of
- * a partition may then mistake itself for the majority. With 300 nodes the computed chance is 0.4 % if that side has 30
- * % of the nodes, 25 % if it has 40 % and 65 % if it has 45 %.
+ * a partition may then mistake itself for the majority. With 300 nodes, the computed chance of that is:
+ * - 0.4 % for a minority of 90 nodes;
+ * - 25 % for a minority of 120;
+ * - 65 % for a minority of 135.
  */
 export const MAX_WITNESSES = 45;
 /**
- * Limits how many nodes probe the same witness. The nodes of a large segment are split into groups of at least this
- * many and fewer than twice as many, and each group uses its own sample of witnesses. Every additional sample is
- * another chance that a node on the minority side sees a majority, so there are as few groups as possible. With a
- * separate sample per node, that would nearly always happen.
+ * Limits how many nodes probe the same witness. The nodes of a large segment are split into groups of 60 to 119, and
+ * each group uses its own sample of witnesses. There are as few groups as possible, because every sample is another
+ * chance for the minority side to see a majority. If each node had its own sample, some node in the minority nearly
+ * always would.
  */
 const NODES_PER_GROUP = 60;
 /**
@@ -69,18 +71,18 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
 }
 
 /**
- * Whether the target has an IP address of its own that can be probed. If not, it still qualifies if this node
- * continuously probes (`watched`) the Service addresses that it announces (`vips`), and has had a reply for one of them
- * (`hasSpeakerReplied`).
+ * Whether this node can expect replies from the target. It can if the target has an IP address of its own to probe.
+ * Otherwise the replies must come from the Service addresses that the target announces (`vips`). This node must then be
+ * probing those continuously (`watched`), and must have had a reply (`hasSpeakerReplied`).
  */
 function isExpectedToReply(target: Target): boolean {
   return canProbeNodeAddress(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
 /**
- * The group that this node belongs to, by a hash of the suspect's key and this node's addresses on the segment. A group
- * has more nodes than a sample has witnesses, so with several groups there are enough hosts that count for the quorum
- * to fill every sample.
+ * The group that this node belongs to, by a hash of the suspect's key and this node's addresses on the segment. Each
+ * group takes the next MAX_WITNESSES hosts as its sample. That is fewer than NODES_PER_GROUP, so with several groups
+ * the hosts that count for the quorum fill every sample.
  */
 function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
   const groupCount = Math.max(1, Math.floor(quorumNodeCount / NODES_PER_GROUP));
@@ -114,8 +116,8 @@ export function countWitnessReplies(
 
 /**
  * Whether the target is a gateway that was already switched off when the suspect stopped replying. Measuring from the
- * current time would be wrong: a node that is partitioned from both loses them at the same moment, and after a minute
- * it would stop counting the gateway and could become the majority just by waiting.
+ * current time would be wrong. A partition can cut this node off from the gateway and the suspect at the same moment.
+ * After a minute this node would stop counting the gateway, and could gain a majority just by waiting.
  */
 function wasGatewayOff(target: Target, suspect: Target): boolean {
   if (target.plan.node !== "" || target.lastReplyMs === undefined || suspect.lastReplyMs === undefined) return false;

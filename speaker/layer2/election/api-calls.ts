@@ -15,9 +15,9 @@ import { type ElectionContext, isDueElseWake, type LocalInterface, stopAnnouncin
 import type { ReadReason } from "./state.ts";
 
 /**
- * Schedules a GET of the VirtualIP. If one is already pending, the reason with the greater consequences is kept:
- * `after-withdrawal` (this node stopped announcing and waits for the response) outranks `peer-announced` (another node
- * announced the address), which outranks the rest.
+ * Schedules a GET of the VirtualIP. If one is already pending, the more important of the two reasons is kept. The most
+ * important is `after-withdrawal`: this node has stopped announcing and waits for the response. Next comes
+ * `peer-announced`: another node has announced the address.
  */
 export function requestRead(context: ElectionContext, reason: ReadReason): void {
   const { state } = context;
@@ -65,7 +65,7 @@ export function writeRecord(
   const { state } = context;
   if (!context.view.hasApi || state.task.kind === "write" || !isDueElseWake(context, state.retryAtMs)) return false;
   const epoch = nextEpoch(context);
-  // This field notes any other node that is seen announcing the address before the write returns.
+  // If another node announces the address before the write returns, its name will be stored here.
   state.announcerDuringWrite = "";
   state.task = { kind: "write", action, to: holder.node, epoch, reason };
   context.effects.push({
@@ -94,7 +94,7 @@ export function claimAddress(context: ElectionContext, iface: LocalInterface, re
  */
 export function handOverTo(context: ElectionContext, successor: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
-  // Announcements are rate-limited, so wait while too many other addresses are moving to the same successor.
+  // The successor can send only so many announcements a second, so wait while too many addresses are moving to it.
   if (from !== "" && !hasAnnounceBudget(context, successor.node)) return false;
   return writeRecord(
     context,

@@ -3,9 +3,9 @@
  * position in that order, and the holder is the node that announces the address now. `context.placement` has that order
  * and the local interfaces that can announce the address. `context.view` is this node's state, shared by all addresses.
  *
- * Two things take a candidate out of consideration. It is skipped for a while after a planned move (hand-over) to or
- * from it went wrong. It is unresponsive if the failure detector, which probes the other nodes, has a verdict (a
- * finding of failure) against it.
+ * A candidate can be passed over for two reasons. It is "skipped" for a while after a planned move (hand-over) to or
+ * from it went wrong. It is "unresponsive" if this node's failure detector has probed it and declared it failed. Such a
+ * declaration is called a verdict.
  */
 import type { Candidate } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
@@ -51,10 +51,10 @@ export function ownCandidate(context: ElectionContext): Candidate | undefined {
 }
 
 /**
- * Whether no host replies to this node on its interface, while another candidate does get replies. An isolated node
- * leaves addresses without a working holder to the other candidates. However long ago this node's port broke, such an
- * address is then announced within 10 s, provided that the API server is available and the segment has at most about
- * thirty hosts. On a larger segment it takes longer to notice the isolation.
+ * Whether no host replies to this node on its interface, while another candidate does get replies. When an address
+ * needs a new holder, an isolated node lets the other candidates take it. One of them announces it within 10 s, however
+ * long ago this node's port broke. That limit needs a working API server and a segment of at most about thirty hosts.
+ * On a larger segment, a node takes longer to notice that it is isolated.
  */
 export function isIsolated(context: ElectionContext): boolean {
   return ownCandidate(context)?.isolated === true;
@@ -98,9 +98,9 @@ export function hasAnnounceBudget(context: ElectionContext, node: string): boole
 }
 
 /**
- * The node that this address is moving to, for the count of hand-overs that hasAnnounceBudget checks: the successor
- * while this node is handing over, or `ownNode` just after it received the address from another node. Undefined if no
- * hand-over is in progress.
+ * The node that this address is moving to; undefined if no hand-over is in progress. That is the successor while this
+ * node hands the address over, and `ownNode` just after this node received it. The results for all addresses are
+ * counted in `view.handOversInFlight`.
  */
 export function handOverTarget(
   { announcing, handOver, task, unrecorded, record }: AddressState,

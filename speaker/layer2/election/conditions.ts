@@ -1,10 +1,12 @@
 /**
  * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
  *
- * The holder is the node that announces the address, as named in the record (`status.holder`). Candidates are the nodes
- * that may become the holder. A foreign host is a host outside the cluster. In the context, `view` is this process's
- * state that all addresses share. `placement` has this address's candidates (`ordered`), the `excluded` nodes, and
- * whether and where this node may announce it (`eligibility`).
+ * The holder is the node that announces the address. The "record" is `status.holder`, which names that node. Candidates
+ * are the nodes that may become the holder. A foreign host is a host outside the cluster.
+ *
+ * `context.view` is the state of this process that all addresses share. `context.placement` lists this address's
+ * candidates (`ordered`) and the `excluded` nodes. Its `eligibility` says whether this node may announce the address,
+ * and on which interfaces.
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
@@ -18,7 +20,7 @@ import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./context
 const MAX_NODES_PER_MESSAGE = 8;
 
 export function updateConditions(context: ElectionContext): void {
-  // Each node has a Lease that names the one Berth process that may act for it. `acting` means that it is this one.
+  // Each node has a Lease, and only the Berth process that holds it may act. `acting` means that this process does.
   if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
   const announced = announcedCondition(context);
   const desiredConditions = [
@@ -57,8 +59,8 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
     const message = `Node ${view.node} announces ${state.address} on ${state.announcing.interface} with MAC ${state.announcing.mac}`;
     return { type: "Announced", status: "True", reason: "Announced", message };
   }
-  // No Service uses the VirtualIP. It is either about to be deleted, which a write would only delay, or quarantined
-  // (kept out of use after a conflict), in which case its conditions already say so.
+  // No Service uses the VirtualIP. Either it is about to be deleted, and a write would only delay that. Or it is being
+  // kept out of use after a conflict, and its conditions already say so.
   if (placement.eligibility.exclusion === "no-service") return undefined;
   const noHolder = hasNoHolder(state);
   // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
@@ -142,8 +144,8 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
     const message = `${address}: ${reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface })}`;
     return { type, status: "True", reason: "ReversePathFilter", message };
   }
-  // Not reported as Conflict, because while Conflict is true only the first candidate may take an address that has no
-  // holder.
+  // Proxy ARP is not reported as Conflict. That condition would stop all candidates but the first from taking the
+  // address when it has no holder.
   if (context.placement.arpProxy !== undefined)
     return {
       type,

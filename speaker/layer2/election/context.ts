@@ -45,11 +45,11 @@ export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
 }
 
 /**
- * Whether the record makes this process the holder. It must name this node, and either name this process (`instance`),
- * or this process must have been handed the node's Lease in a rolling update (`adopted`).
+ * Whether the record makes this process the holder. Normally the record must name both this node and this process
+ * (`instance`).
  *
- * In the second case instance IDs are not compared. A rolling update does not rewrite records, so after several updates
- * a record can name a process older than the direct predecessor.
+ * If this process was handed the node's Lease in a rolling update (`adopted`), the node's name is enough. A rolling
+ * update does not rewrite records, so after several updates a record can name any earlier process.
  */
 export function isRecordedHolder(context: ElectionContext): boolean {
   const { record } = context.state;
@@ -77,8 +77,9 @@ export function startAnnouncing(
   epoch: number,
 ): void {
   const { state } = context;
-  // Non-zero if the Node has the annotation berth.dev/drained or the label exclude-from-external-load-balancers, and so
-  // should announce only if no other node can. It is stored so that a later change can be noticed.
+  // `lastResort` is non-zero if this node should announce only when no other node can. The cause is the Node annotation
+  // berth.dev/drained or the label exclude-from-external-load-balancers. The value is stored so that a later change can
+  // be noticed.
   const lastResort =
     context.placement.ordered.find((candidate) => candidate.node === context.view.node)?.lastResort ?? 0;
   state.announcing = {
@@ -88,8 +89,8 @@ export function startAnnouncing(
     generation: context.view.nextGeneration,
     lastResort,
   };
-  // End any wait, probe or write (`task`). `idleEndedMs` asks for a probe before announcing, in case another host took
-  // the address while its Service had no endpoints. That probe is no longer needed.
+  // End any wait, probe or write (`task`). `idleEndedMs` is set after the Service had no endpoints for a while, and
+  // requests a probe in case another host took the address meanwhile. That probe is no longer needed.
   state.task = { kind: "none" };
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
@@ -106,14 +107,14 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   // Forget any planned move to another node (`handOver`), and any take-over that is not in the record yet.
   state.handOver = undefined;
   state.unrecorded = undefined;
-  // The version of the next address list for the thread that replies to ARP and NDP: the first without this address.
+  // The thread that replies to ARP and NDP is sent numbered address lists. The next is the first without this address.
   state.withdrawnGeneration = context.view.nextGeneration;
   context.effects.push({ type: "stopped-announcing", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }
 
 /**
- * Whether the frame worker (the thread that replies to ARP and NDP) has confirmed that it sends no more frames for the
- * address. Each address list sent to it has a generation number, and it reports the last one that it applied.
+ * Whether the thread that replies to ARP and NDP has confirmed that it sends no more frames for the address. It
+ * confirms by reporting the number (`appliedGeneration`) of the last address list that it has applied.
  */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;

@@ -53,7 +53,7 @@ export function decide(context: ElectionContext): void {
   if (context.view.acting) {
     processTimers(context);
     withdrawIfRequired(context);
-    // While an address has no endpoints nobody announces it, and a foreign host (one outside the cluster) may take it.
+    // While an address has no endpoints no node announces it, and a foreign host (one outside the cluster) may take it.
     trackIdleTime(context);
     probeForForeignHost(context);
     // Continue any requested read of the record from the API server.
@@ -103,8 +103,8 @@ function currentRole(context: ElectionContext): Role {
 }
 
 /**
- * Another speaker (Berth's per-node process) acts for this node, or none does yet. Stop announcing. The record may
- * change in the meantime, so request a read of it ("after-withdrawal") that must finish before this process resumes.
+ * Stops announcing, because this process does not hold its node's Lease or is still starting. The record may change in
+ * the meantime, so this process must read the record again before it resumes.
  */
 function deactivate(context: ElectionContext): void {
   const { state } = context;
@@ -123,7 +123,7 @@ function processTimers(context: ElectionContext): void {
     state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
   if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
     state.task = { kind: "none" };
-  // Forget a conflict with a foreign host (one outside the cluster) that has not been seen for a while.
+  // Forget a foreign host that has not been seen using the address for a while.
   if (
     state.foreignHost !== undefined &&
     state.announcing !== undefined &&
@@ -155,8 +155,8 @@ function withdrawIfRequired(context: ElectionContext): void {
 }
 
 /**
- * Converts the reason why this node may not announce the address into the reason reported for stopping. Only two cases
- * get here: no Service uses the address, so no node is a candidate to hold it, or an endpoint is missing.
+ * Converts the reason why this node may not announce the address into the reason reported for stopping. The only
+ * possible causes are that no Service uses the address ("no-service") and that an endpoint is missing.
  */
 function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";

@@ -2,9 +2,9 @@
  * Checks whether a foreign host (one outside the cluster) uses an address that no node announces.
  *
  * The node that announces an address (its holder) normally notices a foreign host. But an address may have no
- * candidates (nodes that may announce it), for example because its Service has no endpoints. The speaker (Berth's
- * agent) of one node is then chosen (`isReporter`) to report the lack of candidates in a VirtualIP condition. It also
- * probes the address: soon after its creation, then periodically, and whenever a foreign host announces it.
+ * candidates (nodes that may announce it), for example because its Service has no endpoints. One node, the reporter
+ * (`isReporter`), then reports the lack of candidates in a VirtualIP condition. The reporter also probes the address
+ * soon after it is allocated, then periodically, and whenever a foreign host announces it.
  *
  * `placement` says which nodes may announce the address: `ordered` lists the candidates, best first, and `eligibility`
  * has this node's usable interfaces and the reason, if any, why it is not a candidate (`exclusion`).
@@ -19,8 +19,8 @@ import type { Input } from "./types.ts";
  * announces again; a quick pod restart needs no probe.
  *
  * The probe delays the announcement by about 300 ms. Probes are rate-limited, so with hundreds of addresses at once the
- * delay is up to a second per 160 addresses. The other nodes tolerate it for at least 4 s before they treat the holder
- * as failed.
+ * delay is up to a second per 160 addresses. The other nodes wait at least 4 s for the announcement before they treat
+ * the holder as failed.
  */
 export function trackIdleTime({ state, placement, now }: ElectionContext): void {
   if (placement.ordered.length === 0 && lacksEndpoint(placement.eligibility.exclusion)) {
@@ -45,9 +45,10 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Delay the first probe. A new address, whose VirtualIP has never recorded a holder (`record`), waits 1 s, because
-  // endpoints often appear just after it. Any other waits 60 s: it was announced until now, so a foreign host is
-  // unlikely to have taken it yet. Both delays reuse constants that are named after other purposes.
+  // Delay the first probe. `record` is undefined for a new address, which has never had a holder. A new address waits 1
+  // s, because its endpoints often appear a moment later. Any other address waits 60 s: a node announced it until now,
+  // so a foreign host is unlikely to have taken it yet. Both delays reuse constants that are named after other
+  // purposes.
   const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
   // `id` identifies the probe in flight, and is 0 while there is none.
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };

@@ -38,9 +38,9 @@ import type { SpeakerView } from "./types.ts";
  * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so, and
  * true if it is, even if it has to wait.
  *
- * The first candidate's speaker may have died before its Lease has expired ("fresh" means unexpired). The leaving
- * node's hand-over to it then times out, and the leaving node writes the next candidate into the record. The address is
- * unannounced for the 30 to 60 ms that this write takes to reach that candidate.
+ * This node may not be the first candidate, and that candidate's speaker may be dead while its Lease is still unexpired
+ * ("fresh"). The leaving node then waits in vain for an announcement, times out, and writes the next candidate into the
+ * record. The address is unannounced for the 30 to 60 ms that this write takes to reach the next candidate.
  */
 export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
   const { state, view } = context;
@@ -62,8 +62,8 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
   const isTaken =
     lastAnnouncer !== undefined && lastAnnouncer.node !== record.node && lastAnnouncer.atMs >= state.recordSeenMs;
   if (isTaken && !isDueElseWake(context, lastAnnouncer.atMs + TIMES.trustAnnouncementMs)) return false;
-  // After this process has stalled (at `stalledMs`), the watch delivers old events: the holder may have left and
-  // returned long ago. Also wait for a write in progress, and for room under the announcement rate limit (the budget).
+  // Wait if this process stalled recently. The watch then delivers old events, so the holder may have left and returned
+  // long ago. Also wait for a write in progress, and until the rate limit on announcements allows another address.
   if (
     !isDueElseWake(context, view.stalledMs + TIMES.stallBacklogMs) ||
     state.task.kind === "write" ||
@@ -154,8 +154,9 @@ export function continueHandOver(context: ElectionContext): void {
 }
 
 /**
- * The record names this node but it cannot hold the address: hand over, or release the record so that it names no node.
- * A previous holder that is still announcing (the record's `from`) is first given time to take the address back.
+ * The record names this node, but this node cannot hold the address. It hands the address over, or else clears its name
+ * from the record. The previous holder (`from`) may still be announcing, so it first gets time to take the address
+ * back.
  */
 export function declineAddress(context: ElectionContext): void {
   const { state } = context;
@@ -173,8 +174,8 @@ export function declineAddress(context: ElectionContext): void {
   const { exclusion } = context.placement.eligibility;
   const reason = context.view.handingOverAll ? "hand-over-shutdown" : handOverReason(exclusion);
   if (next !== undefined) handOverTo(context, next, reason);
-  // Keep the record if there are no endpoints, since no node could hold the address. Releasing it would move it to the
-  // first candidate whenever the Service's only pod restarts.
+  // Without endpoints no node could hold the address, so this node stays in the record. Otherwise the address would
+  // move to the first candidate whenever the Service's only pod restarts.
   else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
 }
 

@@ -18,7 +18,7 @@ import { type ElectionContext, isDueElseWake, type LocalInterface } from "./cont
 
 export interface DetectedFailure {
   readonly reason: MoveReason;
-  /** Until this time, higher-ranked candidates may take over or the holder's speaker may restart. */
+  /** This node waits until then, so that higher-ranked candidates can go first or the holder's speaker can restart. */
   readonly notBeforeMs: number;
   /**
    * Probe before taking over, because another node has announced the address, or this node withdrew (stopped announcing
@@ -48,7 +48,8 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   // `ownRankWithout` is this node's rank once the given node is left out, or -1 if this node is not a candidate.
   if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
-  // If the node is alive, the verdict covers only the addresses that were probed. It may have acquired others since.
+  // If the holder's node is alive, the verdict covers only the addresses that were probed. The holder may have acquired
+  // this address since.
   if (!isUnreachable(verdict) && !verdict.addresses.has(state.address)) return undefined;
   // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. This
   // check has a gap. The detector runs in another thread and learns of a new record a moment later, so a verdict that
@@ -82,9 +83,10 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
 
 /**
  * If the network path between two nodes is broken, each declares the other gone, and they would take addresses from
- * each other forever. So once a peer has wrongly declared this node gone (`brokenPath`), this node leaves a take-over
- * from that peer to the other candidates, which can tell whether it is really dead. If there are none, this node waits
- * until `brokenPath.untilMs`, as long as the peer renews its Lease.
+ * each other forever. To prevent that, `brokenPath` is set once a peer has wrongly declared this node gone. This node
+ * then does not take over from that peer. It leaves that to the other candidates, which can tell whether the peer is
+ * really dead. If there are no others, this node waits until `brokenPath.untilMs`, or until the peer misses a Lease
+ * renewal.
  *
  * If the peer then dies, and the only other candidate has lost its network without noticing, no node takes over. That
  * requires three faults at once.
@@ -132,8 +134,9 @@ function moveReasonForVerdict({ kind }: EvaluatedVerdict): MoveReason {
 }
 
 /**
- * A pseudo-random delay of under 50 ms, which keeps two nodes that withdrew for each other from resuming together. The
- * delay by rank is not enough for that, because each node counts it from the start of its own pending read.
+ * A pseudo-random delay of under 50 ms. Two nodes can each withdraw on receiving the other's announcement, and this
+ * delay keeps them from resuming together. The delay by rank is not enough for that, because each node counts it from
+ * the start of its own pending read.
  */
 function jitterMs(context: ElectionContext): number {
   return (context.state.lastRequestId * 37) % 50;
@@ -155,7 +158,7 @@ export function holderFailureByLease(context: ElectionContext, node: string): Mo
 /**
  * Whether to leave the take-over to the candidates on the holder's L2 segment. A node on another segment cannot probe
  * whether the holder is still announcing. It therefore waits while the holder's segment has a candidate that is not
- * isolated, which means until their Leases have expired too.
+ * isolated. If that whole segment has failed, the wait ends when the Leases of its candidates expire.
  *
  * Each node publishes names for its segments in its Lease. If they are missing, as with older speakers, all nodes are
  * assumed to share a segment.

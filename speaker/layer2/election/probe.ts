@@ -6,7 +6,9 @@
  * other node), or from a foreign host (one outside the cluster). To claim an address is to write this node into the
  * record before announcing it, whereas `takeOverNow` announces first. `ownCandidate` returns the interface on which
  * this node would announce the address, if it is eligible.
- * The read reason "write-outcome" only refreshes this node's copy of the record, even if no write preceded the read.
+ *
+ * `requestRead` fetches the record from the API server again. This file passes the reason "write-outcome" although it
+ * has written nothing, because a read with that reason only refreshes this node's copy.
  */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -30,8 +32,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
-    // The probe could not be sent. Retry in 1 s. The constant is borrowed: it is otherwise the delay between the
-    // attempts of successive nodes to take an address.
+    // The probe could not be sent. Retry in 1 s. The constant is used only for its value and is unrelated to probes.
     retryAfter(context, TIMES.leaseRankDelayMs);
     return;
   }
@@ -129,9 +130,9 @@ function onIdleProbeResult(
 }
 
 /**
- * The reasons for a claim that an isolated node (one to which no host replies) must not act on. The other reasons do
- * not depend on this probe alone: the failure detector, which probes peers continuously, has found the holder
- * unresponsive, or the record shows that the address was released or belongs to this node.
+ * An isolated node (one to which no host replies) must not claim an address for these reasons, because its own probe
+ * would be the only evidence. The remaining reasons have more support. Either this node's continuous probing has found
+ * the holder unresponsive, or the record shows that the address was released or belongs to this node.
  */
 const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
   "first-holder",

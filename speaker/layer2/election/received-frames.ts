@@ -1,13 +1,13 @@
 /**
  * Handles the ARP and NDP frames about an address that come from peers (other nodes) and from foreign hosts (hosts
- * outside the cluster; RFC 5227). A node sees announcements, probes, and replies to its own probes. A switch does not
- * forward it the replies between other hosts.
+ * outside the cluster; RFC 5227). This node receives announcements, probes, and the replies to its own probes. It does
+ * not receive replies to other hosts, because the switch sends those only to their destination.
  *
  * The holder is the node that announces the address, and the record (`VirtualIP.status.holder`) names it. Candidates
  * are the nodes that may become the holder, and `placement.ordered` ranks them best first. A hand-over is a planned
  * move to a successor. To withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
  * `state.unrecorded` is set while this node has taken the address over but the record does not name it yet.
- * `isDueElseWake` returns whether a time has been reached, and if not schedules another run for that time.
+ * `isDueElseWake` returns whether a time has been reached. If not, it schedules the election to run again then.
  */
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -22,9 +22,11 @@ import type { Input } from "./types.ts";
 type FrameInput = Extract<Input, { type: "heard" }>;
 
 /**
- * `frameKind` is "announcement", "probe", "answer" (a reply to this node's probe) or "instead" (a reply to a probe that
- * was meant for the holder, from a different node). A probe is not a conflict, and says nothing about who announces the
- * address.
+ * `frameKind` is one of:
+ * - "announcement": the sender announces the address.
+ * - "probe": the sender checks whether the address is in use. That is no conflict, and does not show who announces it.
+ * - "answer": the sender replied to a probe from this node.
+ * - "instead": this node probed the address to check on its holder, and a different node replied.
  */
 export function onFrameReceived(context: ElectionContext, mac: string, frameKind: FrameInput["how"]): void {
   const { state, view } = context;
@@ -35,12 +37,13 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
     return;
   }
   if (frameKind === "instead") {
-    // Another node replied to a probe for the unresponsive holder. That shows a take-over only if the node is a
-    // candidate; otherwise its kernel may be replying by itself.
+    // This node probed the unresponsive holder, and another node replied. If that node is a candidate, it has taken
+    // over. Otherwise its kernel may be replying by itself.
     //
-    // Only broadcast probes reach that node, and when a holder stops replying, this node broadcasts probes for at most
-    // four of its addresses. If this node was paused and missed a take-over of more than four, it therefore takes the
-    // remaining addresses too. It withdraws from them at the other node's next round of announcements, 1.1 s later.
+    // The new holder receives only those probes that are broadcast, and this node broadcasts probes for at most four of
+    // a holder's addresses. Suppose that this node was paused while another took over ten addresses. It learns of four
+    // of them here, and takes the other six itself. It withdraws from those at the other node's next round of
+    // announcements, 1.1 s later.
     const hasTakenOver =
       state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === senderNode);
     if (hasTakenOver && senderNode !== undefined) noteReplyFromNewHolder(context, senderNode);
@@ -48,7 +51,8 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   }
   if (senderNode !== undefined && frameKind === "announcement") {
     state.lastAnnouncer = { node: senderNode, atMs: context.now };
-    // The address is in use again, so drop the reminder to probe for a foreign host that took it while it was idle.
+    // `idleEndedMs` asks for a probe, in case a foreign host took the address while no node announced it. A peer now
+    // announces it, so that probe is not needed.
     state.idleEndedMs = undefined;
   }
   if (state.announcing === undefined) {
@@ -79,9 +83,10 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
 }
 
 /**
- * The other candidates leave a new holder alone for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further
- * replies restart that time only if the new holder was also seen announcing. Otherwise the time runs out and this node
- * probes it, which makes it announce (see onPeerProbe).
+ * Notes a reply from a node that seems to have taken the address over. This node trusts that node to hold the address
+ * for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further replies restart that period only if the new
+ * holder was also seen announcing. Otherwise the period ends and this node probes the new holder, which makes it
+ * announce (see onPeerProbe).
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
@@ -94,8 +99,8 @@ function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): 
 /**
  * Just after a hand-over, the previous holder's announcements may still be in flight and are ignored. This needs a time
  * limit, because the record names the previous holder (in `from`) until it is next written. If that node announces much
- * later, it must be treated like any other peer, or both would keep announcing. The limit is `declineDelayMs`. A
- * successor that cannot announce the address waits that long, so that the previous holder can take the address back.
+ * later, it must be treated like any other peer, or both would keep announcing. The limit reuses `declineDelayMs`, the
+ * time for which the previous holder may take the address back from a successor that cannot announce it.
  */
 function isJustAfterHandOver(context: ElectionContext, { sinceMs }: Announcing): boolean {
   return context.now < Math.min(context.state.recordSeenMs, sinceMs) + TIMES.declineDelayMs;
@@ -128,7 +133,8 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
 
 /**
  * For how long after a take-over a competing node may not yet have seen this node's announcement. Announcements are
- * rate-limited, and each of the `unrecordedCount` addresses just taken over needs two frames (hence 2 × 1,000 ms).
+ * rate-limited, so this grows with `unrecordedCount`, the number of addresses just taken over. The factor 2,000 is two
+ * frames per address times 1,000 ms per second.
  */
 function takeOverGraceMs({ view }: ElectionContext): number {
   return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
@@ -136,9 +142,9 @@ function takeOverGraceMs({ view }: ElectionContext): number {
 
 /**
  * Announces again after the grace period in which this node ignored a lower-ranked node's announcement. Both nodes may
- * have sent all their rounds within that period, and would otherwise never notice each other again. If the record names
- * the other node (this node may be unable to read it), that node announces in response and is no longer ignored. If it
- * had only missed this node's announcement, it withdraws.
+ * have sent all their rounds within that period, and would otherwise never notice each other again. The record may name
+ * the other node, although this node cannot read it. In that case the other node responds with an announcement, which
+ * this node no longer ignores. If the other node had only missed this node's announcement, it withdraws.
  */
 export function reannounceAfterTakeOverRace(context: ElectionContext): void {
   const { state } = context;
@@ -159,10 +165,10 @@ export function reannounceAfterTakeOverRace(context: ElectionContext): void {
 }
 
 /**
- * A peer probes an address before taking it over, so it no longer regards this node as a working holder. Usually this
- * node has lost its API connection. But etcd may also have been restored from a backup with a different record. If the
- * backup was less than one Lease renewal old, this node sees no resourceVersion decrease, and only reading the record
- * reveals the restore.
+ * A peer probes an address before taking it over, so the peer no longer regards this node as a working holder. Usually
+ * the cause is that this node has lost its API connection. But etcd may also have been restored from a backup with a
+ * different record. If the backup was less than one Lease renewal old, this node sees no decrease in resourceVersion.
+ * Only reading the record then reveals the restore.
  */
 function onPeerProbe(context: ElectionContext): void {
   const { state, now } = context;
@@ -204,8 +210,9 @@ export function onPeerReturned(context: ElectionContext): void {
 }
 
 /**
- * The frame worker (the thread that replies to ARP and NDP) withdrew the address by itself, because a peer announced it
- * while this process was stalled (the "gap"). Reading the record decides whether this node still holds it.
+ * A peer announced the address while this process was stalled, so the frame worker withdrew the address by itself. The
+ * frame worker is the thread that replies to ARP and NDP, and "gap" means the stall. This node reads the record to
+ * learn whether it is still the holder.
  */
 export function onDroppedByWorker(context: ElectionContext): void {
   if (context.state.announcing === undefined) return;

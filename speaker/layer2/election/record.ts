@@ -41,8 +41,8 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
     case "failed":
       backOffApiCalls(context);
       state.pendingRead = { ...pendingRead, id: 0, failed: true };
-      // A peer probed the address, and the read that should confirm this node as the holder has failed. Announce again,
-      // as this node would have done at once had it known that the API server was unreachable.
+      // A peer probed the address, and this node could not read the record to confirm that it is still the holder.
+      // Without the API server, it cannot rule out that clients have learned another node's MAC, so it announces again.
       if (pendingRead.reason === "peer-probed" && !pendingRead.failed) announceAgain(context);
       return;
     case "gone":
@@ -114,8 +114,8 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
-  // Restart the timers for voluntary moves: those to a preferred node, or away from a holder that has a fault. If the
-  // new record results from such a move, count it, because repeated moves are delayed for longer.
+  // Restart the timers for voluntary moves. Such a move takes the address to a preferred node, or away from a holder
+  // that has a fault. Also count the move if it was voluntary, because repeated moves are delayed for longer.
   state.preferredCandidates = [];
   state.fault = undefined;
   countVoluntaryMove(context);
@@ -165,7 +165,7 @@ function reportIfDeclaredUnreachable(context: ElectionContext, previous: Address
 /** The VirtualIP was recreated, possibly for another Service. Stop announcing and discard the old object's state. */
 function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void {
   stopAnnouncing(context, "uid-changed");
-  // Keep the version of the ARP and NDP reply table that drops the address. Once it is applied, replies have stopped.
+  // Keep `withdrawnGeneration`. It is needed to tell when the thread that replies to ARP and NDP has stopped replying.
   const { withdrawnGeneration } = context.state;
   Object.assign(context.state, initialAddressState(vip, context.now), {
     withdrawnGeneration,

@@ -25,8 +25,8 @@ export interface Announcing {
   readonly generation: number;
   /**
    * How strongly this node should be avoided as holder: 1 if the Node has the exclude-from-external-load-balancers
-   * label, 2 if it is drained, otherwise 0. When the node's current value exceeds this one, it hands over if a better
-   * node exists. Otherwise this field is updated, so that the change is not considered again.
+   * label, 2 if it is drained, otherwise 0. The value is stored so that a change can be noticed. If it rises, this node
+   * hands the address over to a better node. If there is none, this node stores the new value and keeps the address.
    */
   readonly lastResort: LastResortRank;
 }
@@ -149,7 +149,7 @@ interface ObservedVirtualIP {
   readonly highestEpoch: number;
 }
 
-/** Whether this node is announcing, and on what basis: the record, unless `unrecorded` or `handOver` is set. */
+/** Whether this node is announcing. The record then names this node, unless `unrecorded` or `handOver` is set. */
 interface AnnounceState {
   readonly announcing: Announcing | undefined;
   /**
@@ -214,26 +214,26 @@ interface ForeignHostState {
    */
   readonly idleEndedMs: number | undefined;
   /**
-   * Set while this node probes for foreign hosts because the address has no candidate: the ID of the probe in flight (0
-   * if none), the time of the last result, and when to probe next.
+   * Set while the address has no candidate and this node periodically probes it for foreign hosts. `id` identifies the
+   * probe in flight, and is 0 if there is none. `lastProbedMs` is the time of the last result.
    */
   readonly foreignHostCheck:
     | { readonly id: number; readonly lastProbedMs: number | undefined; readonly dueMs: number }
     | undefined;
-  /** When a foreign host first announced the address after the last defence, making another defence due. */
+  /** Set while this node owes a defence. It is the time of the first foreign announcement since the last defence. */
   readonly defencePendingSinceMs: number | undefined;
 }
 
 /** Reasons for the holder to hand over although it could stay. Maintained by voluntary-moves.ts. */
 interface VoluntaryMoveState {
   /**
-   * The best three candidates that are preferred over this holder, each with the time since which it has been so
-   * without interruption.
+   * The best three candidates that are preferred over this holder. `sinceMs` restarts if a candidate stops being
+   * preferred.
    */
   readonly preferredCandidates: readonly PreferredCandidate[];
   /**
-   * A network fault of the holder's node, such as an unresponsive gateway, and since when it has lasted while a healthy
-   * candidate was available.
+   * A network fault of the holder's node, such as an unresponsive gateway. `sinceMs` is when the fault began, or when a
+   * healthy candidate became available if that was later.
    */
   readonly fault: { readonly reason: FaultReason; readonly sinceMs: number } | undefined;
   /** The number of recent voluntary moves by any node, and when the last one was seen. */

@@ -88,7 +88,7 @@ function applyInput(context: ElectionContext, input: Input): void {
     case "read":
       onReadResult(context, input.id, input.result);
       return;
-    // A write of the record has finished. Its epoch, a counter that rises with each change of holder, identifies it.
+    // A write of the record has finished. The epoch is a counter in the record, and its new value identifies the write.
     case "written":
       onWriteResult(context, input.epoch, input.result);
       return;
@@ -122,10 +122,10 @@ function applyInput(context: ElectionContext, input: Input): void {
  * The thread that replies to ARP and NDP has stopped replying (fenced itself) because this process stalled. Another
  * node may have taken the address meanwhile, so this node stops announcing until it has read the record again.
  *
- * The read is enough. Also probing the address and rewriting the record before resuming would add 300 ms to every
- * harmless stall (3 s with 500 addresses), and a write per address. The risk is that a new holder has not written the
- * record yet, so that this node resumes wrongly. In the simulation that happened to one of 2,700 addresses that were
- * taken over, and lasted 2.2 s.
+ * Reading the record is enough. This node could also probe the address and rewrite the record before it resumes. But
+ * that would add 300 ms to every harmless stall (3 s with 500 addresses), and a write per address. With only the read,
+ * this node resumes wrongly if a new holder has not written the record yet. In the simulation that happened to one of
+ * 2,700 addresses that were taken over, and lasted 2.2 s.
  */
 function onFenced(context: ElectionContext): void {
   if (context.state.announcing !== undefined || context.state.pendingRead !== undefined)

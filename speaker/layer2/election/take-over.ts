@@ -10,8 +10,8 @@ import type { ElectionContext, LocalInterface } from "./context.ts";
 import { startAnnouncing, stopAnnouncing } from "./context.ts";
 
 /**
- * Starts announcing before the record names this node. `from` names a holder that is shutting down and announces until
- * it sees this node announce; it is "" if the holder failed.
+ * Starts announcing before the record names this node. If the holder is shutting down, `from` is its name. Such a
+ * holder keeps announcing until it sees this node's announcement. If the holder failed, `from` is "".
  */
 export function announceBeforeRecord(
   context: ElectionContext,
@@ -27,17 +27,18 @@ export function announceBeforeRecord(
 }
 
 /**
- * A failed node's addresses are announced first and recorded afterwards. If the holder is running and only this address
- * gets no reply ("holder-address-silent"), there is time to write this node into the record (`claimAddress`) first.
+ * If the holder's node has failed, announces first and writes the record afterwards. The reason "holder-address-silent"
+ * means that the holder is running but does not reply to probes for this address. There is then time to write the
+ * record first, which `claimAddress` does.
  */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
   if (reason === "holder-address-silent" && context.view.hasApi) {
     claimAddress(context, iface, reason);
     return;
   }
-  // A pending read of the record would decide whether this node may announce again. That no longer matters, because it
-  // is about to announce anyway. Replace it with the kind of read that follows a failed write ("write-outcome"), which
-  // only refreshes the record once the API server responds.
+  // A pending read of the record would decide whether this node may announce again. That no longer matters, because
+  // this node is about to announce anyway. Replace it with a "write-outcome" read, which normally follows a failed
+  // write. Such a read only refreshes this node's copy of the record once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");

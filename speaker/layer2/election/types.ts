@@ -24,12 +24,16 @@ export type Input =
   /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
   /**
-   * An ARP or NDP frame about the address arrived from `mac`. `how` is the kind of frame: "answer" is a reply to this
-   * node's probe, and "instead" is a reply from a different node to a probe meant for the unresponsive holder.
+   * This node received an ARP or NDP frame about the address from `mac`. `how` says what the sender did:
+   * - "announcement": it announced the address.
+   * - "probe": it probed the address, to see whether any host uses it.
+   * - "answer": it replied to this node's probe.
+   * - "instead": it replied to a probe that this node meant for the unresponsive holder, so it has taken over.
    */
   | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
   /**
-   * The worker stopped announcing the address by itself, because this MAC announced it while this process was stalled.
+   * While this process was stalled, the host with this MAC announced the address. The worker has therefore stopped
+   * replying for the address without being told to.
    */
   | { readonly type: "lost"; readonly mac: string }
   /** A node that was unresponsive for a while is replying again. */
@@ -115,8 +119,8 @@ export interface SpeakerView {
   readonly acting: boolean;
   readonly actingSinceMs: number;
   /**
-   * The previous speaker on this node handed over its Lease, so this process keeps announcing the addresses whose
-   * records name that speaker, without rewriting the records.
+   * The previous speaker process on this node passed the node's Lease to this one. This process keeps announcing the
+   * addresses whose records name the previous process, and does not rewrite those records.
    */
   readonly adopted: boolean;
   /** The API server is reachable and this process may use it. False once it is passing the Lease to its replacement. */
@@ -148,13 +152,15 @@ export interface SpeakerView {
   /** The peers that the failure detector's probes have found unresponsive. */
   readonly verdicts: Verdicts;
   /**
-   * The number of addresses being handed to each successor, updated after each address. Bounded by the number of nodes.
+   * By node, how many addresses this node is handing over to it. Updated after each address's election runs, so the
+   * next election sees the new count. Bounded by the number of nodes.
    */
   readonly handOversInFlight: ReadonlyMap<string, number>;
   /** The number of addresses that this node has taken over and announces, although their records do not name it yet. */
   readonly unrecordedCount: number;
   /**
-   * The version number of the next list of addresses sent to the worker, and the last one that the worker confirmed.
+   * The worker is sent numbered lists of the addresses to reply for. `nextGeneration` is the number of the next list,
+   * and `appliedGeneration` is that of the last list that the worker has confirmed.
    */
   readonly nextGeneration: number;
   readonly appliedGeneration: number;

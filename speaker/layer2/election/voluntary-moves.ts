@@ -29,8 +29,8 @@ export function considerVoluntaryMove(context: ElectionContext): void {
     return;
   }
   // `lastResort` is higher for a Node with the annotation berth.dev/drained or the label
-  // exclude-from-external-load-balancers. Do not move to a node with a higher value, unless this node is isolated (no
-  // host replies to it).
+  // exclude-from-external-load-balancers. The address moves to a node with a higher value only if this node is
+  // isolated, which means that no host replies to its probes.
   const eligible = own.isolated ? healthy : healthy.filter((candidate) => candidate.lastResort <= own.lastResort);
   handOverIfFaultPersists(context, announcingInterfaceFault(context) ?? isolationFault(context, own), eligible[0]);
   // Only if no operation is in progress, such as the write for a hand-over that was just started.
@@ -74,8 +74,8 @@ function handOverIfFaultPersists(
 }
 
 /**
- * The fault of the interface that announces the address. That may not be this node's best interface, which is the one
- * that its entry among the candidates describes.
+ * The fault, if any, of the interface on which this node announces the address. The `fault` in this node's `Candidate`
+ * cannot be used, because it describes the node's best interface, which may be a different one.
  */
 function announcingInterfaceFault(context: ElectionContext): FaultReason | undefined {
   return context.placement.eligibility.usable.find((usable) => usable.interface === context.state.announcing?.interface)
@@ -83,9 +83,9 @@ function announcingInterfaceFault(context: ElectionContext): FaultReason | undef
 }
 
 /**
- * Reports a fault if no host has replied to this node since it began announcing the address. No other node can have
- * seen it announce, and nodes never declare a holder failed that has not replied to them before. So this node must hand
- * over by itself.
+ * Reports a fault if no host has replied to this node since it began announcing the address. The other nodes then
+ * cannot have received anything from it as the holder. They declare a holder failed only if it has replied to them
+ * before, so they will not take over. This node must therefore hand over by itself.
  *
  * If other nodes have seen it announce, the decision is theirs. They detect the failure in a third of a second, and in
  * a network partition they take over only on the side with a majority of the hosts. A hand-over by the isolated node
@@ -110,10 +110,10 @@ function faultDelayMs(fault: FaultReason): number {
  * Hands over to a preferred node once it has been a candidate for the whole backoff, without interruption or a speaker
  * restart.
  *
- * A holder that the user chose with the move-to annotation stays until the record changes or the node is drained. The
- * user's choice is recognised by the record's reason, "hand-over-asked", so it is forgotten if the record is rewritten
- * after a speaker crash. Checking the annotation instead would survive a crash, but would also pin an address that
- * happens to return to that node months later.
+ * If the user chose this holder with the move-to annotation, the address stays until the record changes or the node is
+ * drained. The record's reason, "hand-over-asked", marks that choice. The choice is therefore forgotten if the record
+ * is rewritten after a speaker crash. Checking the annotation instead would survive a crash, but would also pin an
+ * address that happens to return to that node months later.
  */
 function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
   const { state } = context;

@@ -27,9 +27,9 @@ export interface AddressIndex {
   /** The parsed bytes of each address string, so that the next index does not have to parse it again. */
   readonly bytes: ReadonlyMap<string, Uint8Array>;
   /**
-   * The MACs of the other nodes, used to recognise neighbour solicitations from their kernels, which get no reply.
-   * Those kernels must not learn which MAC an IPv6 Service address is at. They would cache it, and put the outdated MAC
-   * in ICMPv6 redirects to clients after the address has moved.
+   * The MACs of the other nodes. This node does not reply to neighbour solicitations from their kernels. Such a kernel
+   * would cache the MAC of the IPv6 Service address. After the address has moved, it would send clients ICMPv6
+   * redirects with the outdated MAC.
    */
   readonly peers: MacSet;
 }

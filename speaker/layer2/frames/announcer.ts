@@ -26,8 +26,8 @@ export interface AnnounceRequest {
 }
 
 /**
- * A batch of addresses that are waiting to be announced in the same round and form. Sending an address schedules its
- * follow-ups: its ARP reply form and its next round.
+ * A batch of addresses that are waiting to be announced in the same round and form. Once an address's frame is sent,
+ * the address is queued for its next round and, for IPv4, for the reply form of this round.
  */
 interface PlannedRound {
   readonly dueAt: number;
@@ -38,7 +38,7 @@ interface PlannedRound {
 
 interface InterfaceQueue {
   readonly bucket: TokenBucket;
-  /** Bounded: an address is in at most two batches, its reply form and its next round. */
+  /** Bounded, because an address is in at most two batches: one for its reply form and one for its next round. */
   readonly batches: readonly PlannedRound[];
 }
 

@@ -20,10 +20,11 @@ export type CounterName =
   | "probes-sent"
   /** Replies to other hosts' ARP requests and neighbour solicitations. */
   | "replies-sent"
-  /** Probes sent by the failure detector, which checks that the other nodes still reply, and the replies to them. */
+  /** Probes sent by the failure detector, which checks that the other nodes still reply. */
   | "liveness-sent"
+  /** Replies received to those probes. */
   | "liveness-answered"
-  /** Broadcast requests for another node's address. Peers send these when that node has stopped replying. */
+  /** Received broadcast requests for another node's address. A node sends one when the other stops replying to it. */
   | "alarms-heard"
   /** Reports of the failure detector that a node is unresponsive. */
   | "verdicts"
@@ -55,7 +56,7 @@ export type CounterName =
   | "announce-fenced"
   /** Multicast group joins that the kernel rejected. */
   | "group-join-refused"
-  /** Multicast listener discovery: queries from routers and switches by outcome, and the reports sent to them. */
+  /** Multicast Listener Discovery (MLD) queries received from routers and switches. */
   | "mld-query"
   /** The reasons for dropping a received MLD packet. */
   | MldDrop

@@ -48,7 +48,9 @@ export interface OpenInterface extends ReceivingInterface {
   readonly macText: string;
   readonly arp: PacketSocket;
   readonly nd: PacketSocket;
-  /** The other interfaces of this node that are in use and whose frames can be recognised by their MAC. */
+  /**
+   * This node's other interfaces in use. Those without a unique MAC are left out, since frames cannot identify them.
+   */
   readonly siblings: readonly Sibling[];
 }
 
@@ -66,8 +68,8 @@ export interface FrameHandler {
   isInTime(): boolean;
   onClaim(iface: OpenInterface, claim: AddressClaim): void;
   /**
-   * Called for a broadcast request for an indexed address that this node does not announce here. From another node,
-   * this is an alarm: a signal that the address has stopped getting replies.
+   * Called for a broadcast request for an indexed address that this node does not announce here. Another node sends
+   * such a request as an alarm when its probes for the address get no reply.
    */
   onAlarm(iface: OpenInterface, request: BroadcastRequest): void;
   /** Called for a frame that the BPF filter passed as an MLD query. */
@@ -84,8 +86,9 @@ export interface ReconcileResult {
 }
 
 /**
- * The counters for frames that are not replies. A correction is a neighbour advertisement that fixes an outdated MAC in
- * an ICMPv6 redirect from this node's kernel. "liveness-sent" counts the probes that check whether other nodes are up.
+ * The counters for frames that are not replies. This node's kernel can send a client an ICMPv6 redirect with an
+ * outdated MAC, and a "correction" is the neighbour advertisement that then gives the client the right one.
+ * "liveness-sent" counts the probes that check whether other nodes are up.
  */
 export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 

@@ -1,8 +1,10 @@
 /**
  * The messages between the main thread and the frame worker thread. The main thread decides which addresses this node
- * announces, from the holder records: the field of each VirtualIP object that names the announcing node. The worker
- * owns all sockets. It replies to ARP and NDP, sends announcements and probes, and runs the failure detector, which
- * probes the other nodes (peers). It also fences itself (stops replying) after a stall.
+ * announces. It does so from the holder records. A holder record is the field of a VirtualIP object that names the
+ * announcing node.
+ *
+ * The worker owns all sockets. It replies to ARP and NDP, and sends announcements and probes. It also runs the failure
+ * detector, which probes the other nodes (peers). After a stall, the worker "fences" itself: it stops replying.
  *
  * The "table" is the set of addresses that this node announces, and its "generation" is its version number. FramePort
  * is the main thread's end of the message channel.
@@ -25,7 +27,7 @@ export type ToWorker =
       readonly generation: number;
       readonly entries: readonly TableEntry[];
       /**
-       * The `loss` number of the last `lost` message that the main thread had read when it built this table. Set by
+       * The sequence number of the last `lost` message that the main thread had read when it built this table. Set by
        * FramePort.
        */
       readonly lossSeen?: number;
@@ -47,8 +49,8 @@ export type ToWorker =
       readonly once?: boolean;
     }
   /**
-   * Checks whether any host replies for the address, with three probes 100 ms apart, or six unicast probes if `to` is
-   * set. Results in one `probed`.
+   * Checks whether any host replies for an address. The worker broadcasts three probes 100 ms apart. If the request
+   * names a destination MAC, it sends six probes to that MAC instead. It reports the result in one `probed` message.
    */
   | ({ readonly type: "probe" } & ProbeRequest)
   /** The interfaces to keep sockets on, and the addresses for which other hosts' announcements are to be reported. */
@@ -56,13 +58,14 @@ export type ToWorker =
   /** Replaces the list of hosts that the failure detector probes. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
   /**
-   * The main thread is alive. The worker stops replying to ARP and NDP if this message does not arrive for 3 s. It is
-   * also sent at once when a `heard` message reports an announcement, to show that the main thread is dealing with it.
+   * The main thread is alive. The worker stops replying to ARP and NDP if this message does not arrive for 3 s. When a
+   * `heard` message reports another host's announcement, the main thread sends this at once, to show that it is dealing
+   * with the announcement.
    */
   | { readonly type: "main-alive" }
   /**
-   * Follows `fenced`, whose `fence` number it repeats: the main thread has reread the holder records, so the worker may
-   * reply for the current table again.
+   * The main thread's response to `fenced`. It has reread the holder records, so the worker may reply for the current
+   * table again. `fence` is the number from the `fenced` message.
    */
   | { readonly type: "resume"; readonly fence: number }
   | { readonly type: "stop" };
@@ -133,9 +136,9 @@ export type FromWorker =
       readonly gapMs: number;
     }
   /**
-   * Peers announced these addresses from the table, either during a short stall after which the worker resumed by
-   * itself, or while the main thread was unresponsive. The worker does not reply for them until a table arrives that
-   * was built after this message was read. `loss` is this message's sequence number.
+   * Peers announced these addresses, although they are in this node's table. That happened while the main thread was
+   * unresponsive, or during a stall that was too short to fence the worker. The worker stops replying for the addresses
+   * until the main thread has read this message and sent a new table. `loss` is this message's sequence number.
    */
   | {
       readonly type: "lost";
@@ -165,7 +168,11 @@ export interface Announcement {
 }
 
 /**
- * The kind of frame in which another host used an address: a gratuitous ARP or unsolicited NA, a reply ("answer"), or a
- * duplicate address probe. "instead" means that it replied to a probe meant for an unresponsive node.
+ * The kind of frame that another host sent about an address:
+ * - "announcement": a gratuitous ARP or unsolicited NA.
+ * - "answer": a reply for the address.
+ * - "probe": a duplicate address probe.
+ * - "instead": a reply to the failure detector from an unexpected node. The detector probed an address of unresponsive
+ *   node A, and node B replied because it has taken the address over.
  */
 export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

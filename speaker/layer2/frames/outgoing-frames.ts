@@ -11,7 +11,7 @@ import { ALL_NODES, encodeNd } from "../packet/ndp-codec.ts";
 const NO_MAC = "00:00:00:00:00:00";
 const ALL_NODES_MAC = "33:33:00:00:00:01";
 
-/** IPv4 is announced as a request and as a reply, IPv6 as an unsolicited advertisement. */
+/** An IPv4 address is announced by an ARP request and an ARP reply, an IPv6 address by an unsolicited advertisement. */
 export type AnnouncementForm = "request" | "reply" | "advertisement";
 
 /**
@@ -56,10 +56,12 @@ export function writeAdvertisementTo(
  * Writes a probe that checks whether an address is in use, and returns its end offset. It is an ARP probe (RFC 5227
  * section 2.1.1) or a solicitation for duplicate address detection (RFC 4862 section 5.4.2).
  *
- * With `to`, the frame is sent only to that MAC. The IPv6 destination remains the multicast group: a Service address is
- * not configured on the node that announces it, so that node's kernel would forward a packet sent to the address
- * itself. With `from`, a local address, the frame is an ordinary request (RFC 826, RFC 4861 section 7.2.2), which does
- * not suggest that this node wants the address.
+ * If `to` is set, the frame is sent only to that MAC. The IPv6 destination is still the multicast group, not the probed
+ * address. A Service address is not configured on the node that announces it, so that node's kernel would forward a
+ * packet sent to the address itself.
+ *
+ * If `from` is set, it is one of this node's addresses and becomes the sender address. The frame is then an ordinary
+ * request (RFC 826, RFC 4861 section 7.2.2), which does not suggest that this node wants the probed address.
  */
 export function writeProbe(
   address: string,

@@ -54,9 +54,9 @@ export interface ProbeRequest {
   /** The MAC to send the probe to. If absent, the probe is broadcast. */
   readonly to?: string | undefined;
   /**
-   * A local address to use as the sender, which makes this an ordinary ARP request or solicitation. If absent, the
-   * probe is duplicate address detection, and a host that is just configuring the address would give it up (RFC 5227
-   * section 2.1.1, RFC 4862 section 5.4.3).
+   * A local address to use as the sender, which makes the probe an ordinary ARP request or solicitation. Without it,
+   * the probe is sent as duplicate address detection. That makes a host which is just configuring the probed address
+   * give the address up (RFC 5227 section 2.1.1, RFC 4862 section 5.4.3).
    */
   readonly from?: string | undefined;
 }
@@ -67,8 +67,9 @@ export interface ProbeReply {
   readonly interface: string;
   readonly mac: string;
   /**
-   * The frame replies to a probe of the failure detector, which continuously checks that other nodes are up. Those are
-   * sometimes broadcast, so any host may have replied, and the frame does not count for a unicast probe.
+   * The frame replies to the failure detector, a separate component that continuously probes other nodes. The detector
+   * sometimes broadcasts, so the reply may come from any host. It therefore does not count as a reply to a unicast
+   * probe.
    */
   readonly isDetectorReply: boolean;
 }

@@ -1,13 +1,13 @@
 /**
  * Corrects the ICMPv6 redirects that this node's kernel sends for Service addresses that this node announces.
  *
- * After an address has moved here, clients still send packets of connections that they had with the previous node. The
- * kernel does not know those connections, and the address is not configured on any interface, so it forwards the
- * packets and sends the client a redirect saying that the address is on-link (RFC 4861 section 8.2). The redirect
- * carries the MAC from the kernel's neighbour cache, which is still the previous node's. The client uses that MAC until
- * this node's next unsolicited advertisement. In tests that pulled a node's cable, this extended the outage from a
- * third of a second to a second in 7 of 155 runs. So outgoing redirects are captured for a while after an address is
- * announced, and the client is sent an advertisement with the right MAC.
+ * After an address has moved to this node, clients' existing connections arrive here too. This node's kernel does not
+ * know those connections, and the address is not configured on any interface. So the kernel forwards the packets and
+ * sends the client a redirect saying that the address is on-link (RFC 4861 section 8.2). The redirect carries the MAC
+ * from the kernel's neighbour cache, which is still the previous node's. The client uses that MAC until this node's
+ * next unsolicited advertisement. In tests that pulled a node's cable, this extended the outage from a third of a
+ * second to a second in 7 of 155 runs. So this node captures its own redirects for a while after it announces an
+ * address, and sends the client an advertisement with the right MAC.
  *
  * Capturing is limited in time because only an ETH_P_ALL socket sees outgoing frames, and the kernel must copy each
  * frame's header for it. Linux has no setting to disable IPv6 redirects, and a netfilter rule or deleting the neighbour

@@ -79,8 +79,9 @@ export type ResponderDrop =
   | "peer-kernel";
 
 /**
- * "na-reply-bare" is an advertisement without the link-layer address (RFC 4861 section 4.4 allows that). It is the
- * reply to another node's speaker, because that node's kernel receives it too and must not learn the MAC.
+ * "na-reply-bare" is an advertisement without the link-layer address (RFC 4861 section 4.4 allows that). This node
+ * sends it in reply to a peer's speaker. The peer's kernel receives the reply too, and must not learn this node's MAC
+ * from it.
  */
 export type FrameOutcome = "arp-reply" | "na-reply" | "na-reply-bare" | ResponderDrop;
 
@@ -164,11 +165,9 @@ function respondNd(
  * belongs to no known connection. If it got a reply, it would cache this node's MAC. Should that peer later become the
  * holder, its kernel would send clients ICMPv6 redirects to this node (RFC 4861 section 8.1).
  *
- * A kernel sends to the solicited-node group, or to the address itself to confirm a cache entry (sections 7.2.2 and
- * 7.3.3). Speakers send to a link-local address or to all nodes, and duplicate address detection has no source address.
- *
- * A reply to a speaker also reaches its kernel. It has no link-layer option, so a kernel that is resolving the address
- * learns nothing from it.
+ * The destination shows the sender. A kernel sends to the solicited-node group, or to the address itself to confirm a
+ * cache entry (sections 7.2.2 and 7.3.3). A speaker sends to a link-local address or to all nodes. The caller has
+ * already ruled out duplicate address detection, which has no source address.
  */
 function isKernelSolicitation(bytes: Uint8Array, offset: number): boolean {
   const destinationOffset = offset + IPV6_DESTINATION_OFFSET;
@@ -183,8 +182,8 @@ export interface AddressClaim {
   /** The kind of frame: an announcement, a reply ("answer") or a duplicate address probe. */
   readonly how: ClaimKind;
   /**
-   * The frame replies to a request with a sender address, such as the probes with which this node checks that its peers
-   * are alive. Duplicate address probes have none (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
+   * The frame is a reply, and the request had a sender IP address. The probes with which this node checks that its
+   * peers are alive have one. Duplicate address probes do not (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
    */
   readonly isDetectorReply: boolean;
 }
@@ -245,9 +244,9 @@ export interface BroadcastRequest {
 }
 
 /**
- * Detects a possible alarm: a broadcast request for an address that this node does not hold, which is how a peer
- * signals that the holder has stopped replying. `respond` must already have validated the frame and returned
- * `not-held-here`. A probe without a sender address (RFC 5227) is never an alarm.
+ * Detects a possible alarm. When a holder stops replying, a peer alerts the other nodes by broadcasting a request for
+ * the holder's address. A probe without a sender address (RFC 5227) is never an alarm. `respond` must already have
+ * validated the frame and returned `not-held-here`.
  */
 export function detectAlarm(
   index: AddressIndex,

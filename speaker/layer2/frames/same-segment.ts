@@ -6,8 +6,8 @@ import { writeProbe } from "./outgoing-frames.ts";
  * Detects pairs of local interfaces that are on the same L2 segment. Each pair is reported once, and again after the
  * links change, since they may then be on different segments.
  *
- * A single frame with the other interface's MAC could be forged, and a report is never retracted. So the receiving
- * interface sends a frame of its own, and the pair is reported only if the other interface receives that. An attacker
+ * The first sign is that interface A receives a frame with the MAC of interface B. That frame could be forged, and a
+ * report is never retracted. So A sends a frame of its own, and the pair is reported only if B receives it. An attacker
  * would have to be on both segments.
  */
 export class SameSegmentDetector {

@@ -56,9 +56,7 @@ export class FrameSender {
     this.#stepProber({ type: "answers", answers }, now);
   }
 
-  /**
-   * Fails all probes in progress. Called when frames were lost on every interface, so that no result can be trusted.
-   */
+  /** Fails all probes in progress. Called when this node may have missed incoming frames, and with them the replies. */
   failProbes(now: number): void {
     this.#stepProber({ type: "failed", interface: undefined }, now);
   }

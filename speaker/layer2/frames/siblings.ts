@@ -1,7 +1,7 @@
 /**
- * Recognises frames sent by a sibling, which is another interface of this node on which Berth has packet sockets open
- * (an interface "in use"). Receiving such a frame means that both interfaces are on the same L2 segment. The sockets'
- * BPF filters let these frames through, but Berth never replies to them.
+ * Recognises frames sent by a sibling, which is another interface of this node that is in use. An interface is "in use"
+ * if Berth has packet sockets open on it. If one interface receives a frame from another, both are on the same L2
+ * segment. The sockets' BPF filters let these frames through, but Berth never replies to them.
  */
 import { macBytes, read16, read32 } from "../../sockets/bytes.ts";
 import { ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
@@ -21,9 +21,8 @@ interface NamedMac {
 }
 
 /**
- * Leaves out interfaces with the same MAC as `own`, such as its VLANs, whose frames cannot be told apart from its own.
- * Also leaves out interfaces that share a MAC with each other, since a frame would not show which of them is on this
- * segment.
+ * The siblings of the interface `own`. A sibling is recognised by its MAC, so interfaces without a unique MAC are left
+ * out. The VLANs of `own` are an example: their frames look as if `own` had sent them.
  */
 export function findSiblings(own: NamedMac, used: readonly NamedMac[]): readonly Sibling[] {
   const isUnique = (mac: string): boolean => used.filter((other) => other.mac === mac).length === 1;

@@ -1,7 +1,7 @@
 /**
- * How many API calls a speaker makes at once to read or write which node announces an address
- * (`VirtualIP.status.holder`). When a node dies, the calls for its hundreds of addresses must not crowd out the
- * renewals of this speaker's own Lease.
+ * The limit on concurrent API calls that read or write `VirtualIP.status.holder`, the record of which node announces an
+ * address. When a node dies, Berth's agents on the other nodes make such calls for hundreds of addresses. Those calls
+ * must not delay an agent's renewals of its own Lease.
  */
 export const CONCURRENT_RECORD_CALLS_MAX = 32;
 

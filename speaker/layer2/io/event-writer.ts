@@ -37,7 +37,9 @@ export class EventWriter {
     this.#write("started-announcing", event.vip.meta.name, (stamp) => buildMoveEvents(event, stamp));
   }
 
-  /** Called after a condition was written. Emits warnings if it needs the user's attention. */
+  /**
+   * Called after a condition was written to the VirtualIP. Emits warnings if the condition needs the user's attention.
+   */
   emitWarnings(vip: VirtualIP, condition: DesiredCondition): void {
     this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
   }
@@ -49,7 +51,8 @@ export class EventWriter {
     const serial = `${clock.wallMs().toString(16)}${this.#writeCount.toString(16)}`;
     const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
     if (events.length === 0) return;
-    // The rate limit counts Services. One of the events is about the VirtualIP itself, and the rest about its Services.
+    // One event is about the VirtualIP itself, and the rest are about its Services. The rate limit charges only for the
+    // Services' events, but always for at least one.
     const spent = spendEventBudget(this.#budget, clock.monotonicMs(), Math.max(1, events.length - 1));
     this.#budget = spent.budget;
     if (!spent.admitted) {

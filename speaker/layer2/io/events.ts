@@ -15,7 +15,7 @@ export interface MoveEvent {
   readonly node: string;
   readonly interface: string;
   readonly reason: MoveReason;
-  /** The counter in `VirtualIP.status.holder`, which rises each time the announcing node changes. */
+  /** The counter in `VirtualIP.status.holder`, which rises with every write of that field. */
   readonly epoch: number;
 }
 

@@ -10,8 +10,9 @@ import type { SpeakerInput } from "../node/state.ts";
  * - "lost": another process has taken the Lease.
  * - "pulse-lost": a Lease request got no response from the API server.
  * - "leaving": the Lease now tells other nodes that this process is shutting down.
- * - "queued", "handed-over", "successor-acting": the steps of a rolling update. The new process waits for the Lease,
- *   the old one passes the Lease to it, and the old one sees it renew the Lease.
+ * - "queued": in a rolling update, this is the new process, and it is waiting for the Lease.
+ * - "handed-over": this is the old process, and it has passed the Lease to the new one.
+ * - "successor-acting": this is the old process, and it has seen the new one renew the Lease.
  * - "rollback": etcd was restored from a backup.
  * - "ended": this process has given up the Lease or stopped waiting for it, so the heartbeat has stopped.
  *

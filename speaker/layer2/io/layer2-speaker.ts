@@ -38,8 +38,9 @@ export interface HeartbeatPort {
   /** Sets the description of this node's interfaces and health that is published in the Lease. */
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   /**
-   * "shutdown" passes the Lease to the next process on this node. If there is none, it marks the Lease as leaving,
-   * which asks other nodes to take over this node's addresses. "release" gives the Lease up.
+   * On "shutdown", the heartbeat passes the Lease to the next speaker process on this node. If there is none, the
+   * heartbeat marks the Lease as leaving, which asks other nodes to take over this node's addresses. On "release", it
+   * gives the Lease up.
    */
   send(input: "shutdown" | "release"): void;
 }
@@ -79,9 +80,11 @@ export class Layer2Speaker {
   readonly #events: EventWriter;
   readonly #kernel = new KernelReader((input) => this.post(input));
   readonly #stateReporter: StateReporter;
-  /** These three only report: use of a Wi-Fi interface, dropped frames, and which nodes may announce each address. */
+  /** Warns about the use of a Wi-Fi interface. */
   readonly #wireless: WirelessWarning;
+  /** Logs dropped frames. */
   readonly #dropLog: DropLog;
+  /** Logs which nodes may announce each address. */
   readonly #candidateLog: CandidateLog;
   #ready = false;
   #workerFailure: string | undefined;

@@ -78,7 +78,7 @@ for (const reason of FENCE_REASONS) fences.inc({ reason }, 0);
 frames.inc({ what: "receive-dropped" }, 0);
 
 /**
- * Turns the frame worker's running totals into increments of the `frames` metric. Its map is bounded by the worker's
+ * Turns the frame worker's running totals into increments of the `frames` metric. `#last` is bounded by the worker's
  * fixed set of counter names.
  */
 export class FrameCounters {

@@ -12,7 +12,7 @@ import { holderJson, parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Effect, ReadResult, WriteResult } from "../election/types.ts";
 
-/** An "effect" is a request for I/O from the speaker (Berth's per-node process), whose logic does none itself. */
+/** The decision logic of the speaker (Berth's per-node process) does no I/O. It requests I/O by returning "effects". */
 type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 

@@ -41,7 +41,7 @@ export interface RunnerOptions {
 
 export class Runner {
   readonly #options: RunnerOptions;
-  /** A timer that triggers a step at the time that the last step asked for. */
+  /** Each step returns the time at which it wants to run again. This timer triggers that next step. */
   readonly #alarm: WakeTimer;
   /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];

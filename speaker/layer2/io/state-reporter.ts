@@ -2,7 +2,7 @@
  * Exports the state of the speaker (Berth's agent on this node) as gauges, and logs the changes that need attention:
  * - verdicts: findings that a peer (another node) or a gateway no longer replies to probes;
  * - isolated interfaces, on which no other host replies;
- * - broken paths: a peer considers this running node dead and does not reply to it.
+ * - broken paths: a peer has wrongly declared this node dead, and does not reply to this node's probes.
  */
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SpeakerState } from "../node/state.ts";

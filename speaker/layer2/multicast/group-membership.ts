@@ -4,9 +4,9 @@
  * packet sockets that receive nothing, so NET_RAW is enough. A recreated device loses its memberships.
  *
  * IPV6_JOIN_GROUP would do both parts, but the kernel would then scan the group list for every multicast frame that the
- * node receives. That took more than half of the time to reply to a solicitation with 1,000 addresses, and 95 % with
- * 10,000. Because it is not used, the groups appear in `ip maddr` as link-layer addresses (33:33:ff:…) but not in
- * /proc/net/igmp6.
+ * node receives. With 1,000 addresses, that scan took more than half of the time needed to reply to a solicitation, and
+ * with 10,000 it took 95 %. Since Berth avoids IPV6_JOIN_GROUP, the groups appear in `ip maddr` as link-layer addresses
+ * (33:33:ff:…) but not in /proc/net/igmp6.
  */
 
 import {

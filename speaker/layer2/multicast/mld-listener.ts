@@ -182,7 +182,7 @@ function withRetransmissions(
 function onQuery(state: ListenerState, query: MldQuery, now: number): ListenerState {
   const robustness = Math.max(ROBUSTNESS, query.robustness ?? ROBUSTNESS);
   const queryIntervalMs = query.queryIntervalMs ?? QUERY_INTERVAL_MS;
-  // RFC 3810 section 9.12: assume that an MLDv1 querier is present for as long as its queries may just have been lost.
+  // RFC 3810 section 9.12: after an MLDv1 query, stay in MLDv1 until too many queries are missing to blame frame loss.
   const next: ListenerState =
     query.version === 2
       ? { ...state, robustness, queryIntervalMs }

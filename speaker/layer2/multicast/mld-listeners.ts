@@ -2,9 +2,9 @@
  * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports. Berth joins
  * only solicited-node groups, and identifies each by its low 24 bits (`GroupBits`).
  *
- * No leave is reported for a group that is still in the network device's multicast filter, because something else on
- * this node needs it: either the kernel, for one of its own addresses, or the new Berth process that replaces this one
- * during an update. A switch with fast leave would stop forwarding the group to this node at once.
+ * Berth does not report leaving a group that is still in the network device's multicast filter, because something else
+ * on this node needs that group. The kernel may need it for one of its own addresses, or a new Berth process may need
+ * it during an update. A switch with fast leave would stop forwarding the group to this node at once.
  *
  * The kernel does not know about Berth's groups, so it may report a leave for a group that Berth still needs. This
  * happens when the kernel removes one of its own addresses that has the same last 24 bits as one of Berth's. The switch
@@ -85,7 +85,7 @@ export class MldListeners {
     return added;
   }
 
-  /** Reports groups that the device has started or stopped accepting. */
+  /** Tells the interface's listener which groups Berth has joined or left, so that it sends MLD reports for them. */
   changeGroups(index: number, join: readonly GroupBits[], leave: readonly GroupBits[], now: number): void {
     const iface = this.#findInterface(index);
     if (iface !== undefined) this.#step(iface, { type: "change", join, leave }, now);
@@ -157,7 +157,8 @@ export class MldListeners {
   }
 
   /**
-   * Reports leaving the groups, in as many frames as the rate limit allows at once. The rest time out at the switches.
+   * Sends leave reports for all groups, but only as many frames as the rate limit allows at once. The switches drop the
+   * remaining memberships when they time out.
    */
   close(now: number): void {
     for (const iface of this.#sockets.interfaces()) this.#step(iface, { type: "end" }, now);
@@ -167,7 +168,8 @@ export class MldListeners {
 }
 
 /**
- * The first usable link-local address, or `::`, which switches accept (RFC 3810 section 5.2.13, RFC 3590 section 4).
+ * Returns the link's first usable link-local address. If it has none, returns `::`, which switches accept as the source
+ * of a report (RFC 3810 section 5.2.13, RFC 3590 section 4).
  */
 function reportSourceAddress(link: Link): string {
   const usable = link.addresses.find(({ address, tentative }) => /^fe[89ab]/.test(address) && tentative !== true);
@@ -175,8 +177,8 @@ function reportSourceAddress(link: Link): string {
 }
 
 /**
- * The groups for which a leave may be reported. None if the devices' groups cannot be read: they then time out at the
- * switches.
+ * The groups for which a leave may be reported. If the device's multicast filter cannot be read, no leave is reported,
+ * and the memberships time out at the switches.
  */
 function findReportableLeaves(index: number, effects: readonly ListenerEffect[]): ReadonlySet<GroupBits> {
   const leaves = effects.flatMap(({ records }) =>

@@ -49,8 +49,8 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     for (const vip of batch.state.vips.values())
       if (usesAnyService(vip, changedServices)) batch.stalePlacements.add(vip.meta.name);
   }
-  // Run the timer that checks peers' Leases if it was due before or after this batch. A Lease update in the batch may
-  // have postponed it, but a timer that was already due must still fire.
+  // Run the timer that checks peers' Leases if it is due. A Lease update in this batch may have postponed the timer,
+  // but it must still fire if it was already due.
   if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
   return batch;
 }
@@ -165,8 +165,8 @@ function onLease(batch: Batch, input: PeersInput, now: number): void {
 }
 
 /**
- * Requests a relist because the Lease watch has stopped delivering events. Only that watch can be checked (this node's
- * own renewals must appear in it). The others may be stale too, so they are occasionally relisted as well.
+ * Requests a relist because the Lease watch has stopped delivering events. This node notices that when its own renewals
+ * no longer arrive. The other watches cannot be checked in this way, so they are occasionally relisted as well.
  */
 function requestRelist(batch: Batch, now: number): void {
   const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;
@@ -234,8 +234,9 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
     case "fenced":
       batch.fence = message.fence;
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
-      // The worker stopped replying ("fenced" itself) after a stall. After a long one we may have missed peers' Lease
-      // renewals, so restart the age of their Leases, as when our own renewal gets no response ("pulse-lost").
+      // The worker stopped replying ("fenced" itself) after a stall. During a long stall this node may have missed
+      // peers' Lease renewals. "pulse-lost" reports an outage of the Lease watch, so that their Leases do not count as
+      // expired.
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":

@@ -10,12 +10,13 @@ export interface Batch {
   state: SpeakerState;
   readonly effects: SpeakerEffect[];
   /**
-   * The events to pass to each VirtualIP's election (see `due`), in arrival order. Bounded by the size of the batch.
+   * The events to pass to each VirtualIP's election, in arrival order. An election decides whether this node announces
+   * the address. Bounded by the size of the batch.
    */
   readonly inputs: Map<string, Input[]>;
   /** VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
   readonly stalePlacements: Set<string>;
-  /** VirtualIPs whose election (the decision whether this node announces the address) must run. */
+  /** VirtualIPs whose election must run. */
   readonly due: Set<string>;
   shutdownRequested: boolean;
   /**
@@ -24,8 +25,9 @@ export interface Batch {
    */
   readonly events: LeaseEvent[];
   /**
-   * Set if the thread that replies to ARP and NDP has fenced itself (stopped replying after a stall). The number
-   * identifies that stop, and is sent back in the `resume` message.
+   * Set if the thread that replies to ARP and NDP has fenced itself, which means that it stopped replying after a
+   * stall. The number identifies that fence. The main thread lifts the fence by sending the number back in a `resume`
+   * message.
    */
   fence: number | undefined;
 }

@@ -56,7 +56,7 @@ export function routeEffect(effect: Effect, current: AddressState, placement: Pl
 
 export interface ProbeRegistry {
   lastId: number;
-  /** The pending probes by node-wide ID, each with the name of its VirtualIP and the ID that the election gave it. */
+  /** The pending probes, keyed by node-wide ID. `name` is the VirtualIP, and `id` is its election's own probe ID. */
   readonly probes: Map<number, { readonly name: string; readonly id: number }>;
 }
 

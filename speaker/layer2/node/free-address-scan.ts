@@ -30,7 +30,7 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
     return vip !== undefined && vip.quarantine === undefined;
   };
   const { scan, probes } = startScanBatch(state.scan, firstId, isAllocated, now);
-  // `from` is the local address to send the probe from, if there is one.
+  // `from` is the probe's source address. It is undefined if this node has no address in the target's network.
   for (const [index, { address, interface: name, from }] of probes.entries())
     effects.push({ type: "worker", message: { type: "probe", id: firstId + index, address, interface: name, from } });
   return { ...state, scan, lastProbeId: state.lastProbeId + probes.length };

@@ -35,7 +35,7 @@ export function initialSpeakerState(
     endpoints: new Map(),
     interfaces: [],
     sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
-    /** The pairs of another node and a local interface on which that node has replied. */
+    /** Records which other nodes have replied to this node's probes, and on which local interfaces. */
     reachedPaths: new Set(),
     // Assume that kube-proxy is healthy until the health monitor reports.
     proxyReady: true,
@@ -55,7 +55,8 @@ export function initialSpeakerState(
     connectivity: new Map(),
     segments: {},
     /**
-     * The findings that another node is unresponsive, and the pairs of node and interface that may work one way only.
+     * A verdict is a finding that another node is unresponsive. A broken path leads to a node that wrongly declared
+     * this node dead and has not replied to its probes since.
      */
     verdicts: new Map(),
     brokenPaths: new Map(),
@@ -73,7 +74,8 @@ export function initialSpeakerState(
     nextStepMs: Number.POSITIVE_INFINITY,
     stalledMs: Number.NEGATIVE_INFINITY,
     /**
-     * `table` lists the addresses that the ARP and NDP thread replies for, and the generations are its version numbers.
+     * `table` lists the addresses that the ARP and NDP thread replies for. `generation` is the table's latest version
+     * number, and `appliedGeneration` is the latest that the thread has confirmed.
      */
     generation: 0,
     appliedGeneration: 0,

@@ -1,7 +1,7 @@
 /**
- * Builds the node info that this speaker publishes in its Lease: its interfaces and health, for the other speakers (its
- * peers), and the results of its scan, for the controller. The scan probes unallocated addresses to find foreign hosts
- * (hosts outside the cluster) that use them.
+ * Builds the node info that this speaker publishes in its Lease. The other speakers (its peers) read the node's
+ * interfaces and health there. The controller reads the results of the scan, in which this speaker probes unallocated
+ * addresses to find foreign hosts (hosts outside the cluster) that use them.
  */
 
 import { findCondition } from "../../../lib/model/conditions.ts";
@@ -35,22 +35,24 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     interfaces: publishedInterfaces(state),
     /** kube-proxy is healthy, or is not installed. */
     proxyReady: state.proxyReady,
-    /** The addresses for which this node's kernel replies to ARP or NDP by itself. */
+    /** The Service addresses for which this node's kernel replies to ARP or NDP by itself. */
     kernelOwnedAddresses: [...state.kernelOwnedAddresses],
     /** The interfaces whose gateway has stopped replying. */
     uplinkLost: [...state.uplinkLost],
     segments: state.segments,
     connectivity,
-    /** The label is node.kubernetes.io/exclude-from-external-load-balancers. */
+    /** Whether the node may announce as a last resort while it has the exclude-from-external-load-balancers label. */
     announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
     foreignHosts: hasScanFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
   };
 }
 
 /**
- * Whether the scan's results are worth a Lease write. Foreign hosts always are. `scan.unanswered` lists the pools in
- * which a probe got no reply, which proves that no host replies for the whole pool by proxy ARP. That matters only
- * while some address, free or assigned, is in conflict with a foreign host.
+ * Whether the scan's results are worth a Lease write. They are if the scan found a foreign host.
+ *
+ * `scan.unanswered` lists the pools in which a probe got no reply. That proves that no host replies for the whole pool
+ * by proxy ARP. The controller needs this proof only while some address, free or assigned, conflicts with a foreign
+ * host.
  */
 function hasScanFindings({ scan, vips }: SpeakerState): boolean {
   if (Object.keys(scan.hosts).length > 0) return true;
@@ -66,8 +68,8 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
 
 /**
  * Names the L2 segment of each interface after the alphabetically first node known on it, so that nodes which reach
- * each other publish the same name. `reachedPaths` records which peers have replied on which local interface, and peers
- * that no longer have a Lease are removed from it. If the names are unchanged, `segments` stays the same object,
+ * each other publish the same name. Also drops peers that no longer have a Lease from `reachedPaths`, which records
+ * which peers have replied on which local interface. If the names are unchanged, `segments` stays the same object,
  * because callers detect changes by reference.
  */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {

@@ -60,8 +60,9 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
  * - `proxyReady`: whether kube-proxy is healthy on this node.
  * - `uplinkLost`: the local interfaces whose gateway has stopped replying.
  * - `reversePathDrops`: by interface, the clients whose packets the kernel's rp_filter drops.
- * - `connectivity`: by interface, whether any other host replies to this node. `connectivityForElection` also counts an
- *   interface as isolated while this node's Lease still says so, and therefore depends on `peerLeases`.
+ * - `connectivity`: for each interface, whether any other host replies to this node's probes.
+ * - `peerLeases`: the speakers' Leases, including this node's own. An interface that has regained connectivity counts
+ *   as working only once this node's Lease says so too.
  */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
@@ -98,6 +99,6 @@ function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState 
   const interfaces = [...new Set([...used, ...state.scan.interfaces])].sort();
   if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
   const connectivity = trackInterfaces(state.connectivity, interfaces, now);
-  // `listening` records what the worker was last sent. `isStale` would mean that it has to be sent again.
+  // `listening` is the list that was last sent to the worker. `isStale` is false because the caller sends this one now.
   return { ...state, connectivity, listening: { interfaces, isStale: false, sentMs: now } };
 }

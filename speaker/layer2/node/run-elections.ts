@@ -34,9 +34,9 @@ interface AddressResult {
 
 /**
  * Runs the elections in name order, so that equal inputs give equal effects. The worker's address table gets a new
- * generation (version number) whenever an address starts or stops being announced. That holds even if it does both in
- * one call and the table ends up the same, because an election may be waiting for the worker to confirm that
- * generation.
+ * generation (version number) whenever this node starts or stops announcing an address. If it stops and starts again in
+ * one call, the table is unchanged but still gets a new generation. The election may be waiting for the worker to
+ * confirm that generation.
  * @param state the whole state of the speaker, Berth's process on this node
  * @param view the part of that state that every election may read
  * @param due the names of the VirtualIPs whose elections must run
@@ -98,14 +98,15 @@ export function runElections(
     addresses.set(name, result.address);
     wakeTimes.set(name, result.wakeAt);
   }
-  // If a peer took addresses from this node because it got no replies, the path to it may work in one direction only.
+  // A peer may have taken addresses over because its probes to this node went unanswered. The network path between the
+  // two nodes may then work in one direction only.
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
   const { lastId: lastProbeId, probes } = probeRegistry;
   const updated = { ...state, addresses, wakeTimes, vipNames, brokenPaths, lastProbeId, probes };
   return { state: announcingChanged ? rebuildTable(updated, effects) : updated, effects, watchPlanStale };
 }
 
-/** A new address is initialised from the latest object, so its earlier watch events in the same batch are dropped. */
+/** The state of a new address is built from its latest VirtualIP object, so older watch events for it are dropped. */
 function inputsForAddress(inputs: readonly Input[] = [], previous: AddressState | undefined): readonly Input[] {
   const relevant = previous === undefined ? inputs.filter((input) => input.type !== "watch-event") : inputs;
   return relevant.length > 0 ? relevant : [{ type: "tick" }];

@@ -34,8 +34,8 @@ export interface SpeakerState {
   /** The ID of this speaker process. */
   readonly instance: string;
   /**
-   * Whether this node may announce an address that no other node can, even while it has the label
-   * exclude-from-external-load-balancers.
+   * Applies while this node has the label exclude-from-external-load-balancers. If true, the node still announces the
+   * addresses that no other node can announce.
    */
   readonly announcesDespiteExcludeLabel: boolean;
   /**
@@ -71,7 +71,7 @@ export interface SpeakerState {
   readonly arpIgnore: ReadonlyMap<string, number>;
   /** By interface, the sources whose packets the kernel's reverse path filter drops. */
   readonly reversePathDrops: Readonly<Record<string, ReversePathDrop>>;
-  /** VirtualIP addresses for which the kernel replies by itself. */
+  /** The Service addresses that this node's kernel treats as its own, and so replies for without the speaker. */
   readonly kernelOwnedAddresses: ReadonlySet<string>;
   /** Interfaces whose gateway has stopped replying to pings. Empty unless --uplink-check is set. */
   readonly uplinkLost: ReadonlySet<string>;
@@ -82,8 +82,8 @@ export interface SpeakerState {
   /** When a stale Lease watch last caused all other resources to be relisted too. */
   readonly lastFullRelistMs: number;
   /**
-   * The watch is delivering this node's own Lease renewals. That proves that it works, so another Lease that looks old
-   * really has not been renewed.
+   * This node's own Lease renewals are arriving through the Lease watch, so the watch works. If a peer's Lease looks
+   * old, the peer really has not renewed it.
    */
   readonly canEvaluateLeases: boolean;
   /** What this node concludes about each node from its Lease and Node object, such as whether its speaker is alive. */
@@ -92,7 +92,7 @@ export interface SpeakerState {
    * The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a host outside the cluster.
    */
   readonly macOwners: ReadonlyMap<string, string>;
-  /** By interface, whether any host replies to this node. */
+  /** For each local interface, whether any host replies to the probes that this node sends on it. */
   readonly connectivity: Connectivity;
   /**
    * By local interface, the name of its L2 segment, as published in this node's Lease. Nodes that reach each other on a
@@ -111,8 +111,8 @@ export interface SpeakerState {
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
   /**
-   * The list of hosts to probe that was last sent to the failure detector, as JSON, and when it must be recomputed at
-   * the latest.
+   * `text` is the list of hosts to probe that was last sent to the failure detector, as JSON. The list must be
+   * recomputed by `wakeAt`.
    */
   readonly sentWatchPlan: { readonly text: string; readonly wakeAt: number };
   /** The node-wide state that the elections last saw. When it changes, all elections run again. */
@@ -140,9 +140,9 @@ export interface SpeakerState {
   readonly listening: ListenSet;
   readonly lastProbeId: number;
   /**
-   * The elections' probes in flight at the worker. Each checks whether another host replies for an address. Keyed by
-   * node-wide ID, with the VirtualIP's name and the election's own ID for the probe. Bounded by one per address and by
-   * MAX_PENDING_PROBES.
+   * The probes that the worker is running for the elections, keyed by node-wide ID. Each checks whether another host
+   * replies for an address. `name` is the VirtualIP, and `id` is its election's own probe ID. Bounded by one per
+   * address and by MAX_PENDING_PROBES.
    */
   readonly probes: ReadonlyMap<number, { readonly name: string; readonly id: number }>;
 }
@@ -173,9 +173,7 @@ export type SpeakerInput =
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
   /** The result of reading a VirtualIP from the API server. */
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
-  /**
-   * The result of writing `status.holder`. `epoch` is the counter in that write; it rises with each change of holder.
-   */
+  /** The result of writing `status.holder`. `epoch` is the counter in that field, which rises with every write. */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
   /** The progress of shutdown, as reported by the code that renews this node's own Lease. */
   | { readonly type: "lease-event"; readonly event: LeaseEvent }

@@ -29,7 +29,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   let state = continueShutdown(step, batch.state, batch);
   state = evaluatePeerState(before, state, now);
   const placementUpdate = updatePlacements(step, state);
-  // Each L2 segment is named after a node on it, so that nodes can tell which of them share a segment.
+  // Each node names an L2 segment after the alphabetically first node on it. Equal names show a shared segment.
   state = updateSegmentNames(before, placementUpdate.state);
   // The scan probes free pool addresses to find hosts that already use them. Choose the addresses that this node
   // probes.
@@ -121,13 +121,13 @@ const STALL_THRESHOLD_MS = 500;
 
 /**
  * Updates what is known about the peers from their Leases, and detects a stall of this process. Verdicts are evaluated
- * first, against the old `peers`, so a Lease that arrives in the same batch affects them only in the next step.
+ * before `peers` is updated. A Lease that arrives in this batch therefore affects the verdicts only in the next step.
  */
 function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: number): SpeakerState {
-  // A path (a peer on one interface) is broken if the peer declared this node dead and has not replied since.
+  // The path to a peer is broken if the peer wrongly declared this node dead and has not replied to it since.
   const brokenPaths = refreshBrokenPaths(state, now);
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
-  // Leases prove nothing while the API watch does not even deliver this node's own renewals.
+  // If the API watch does not even deliver this node's own renewals, a peer's missing renewals prove nothing.
   const canEvaluateLeases = !isWatchOutage(state.peerLeases, now);
   const inputsChanged =
     state.peerLeases !== before.peerLeases ||
@@ -156,9 +156,9 @@ function dueVipNames(
 }
 
 /**
- * Resumes the worker after it fenced itself (stopped replying after a stall, since other nodes may have taken over
- * meanwhile). The new table holds only the addresses confirmed to be still ours. The rest are added as their VirtualIPs
- * are read again from the API server.
+ * After a stall the worker fences itself: it stops replying, since other nodes may have taken over meanwhile. This
+ * tells it to resume. Its new table has only the addresses that this node is confirmed to still hold. The rest are
+ * added as their VirtualIPs are read again from the API server.
  */
 function resumeAfterFence({ batch: { fence }, effects }: Step): void {
   if (fence === undefined) return;

@@ -16,7 +16,7 @@ type Announce = Extract<ToWorker, { type: "announce" }>;
 
 /**
  * The interfaces on which this node announces an address: the recorded one, plus one on each other eligible L2 segment.
- * Two on one segment would give clients two MACs.
+ * Announcing on two interfaces of one segment would give clients two MACs for the address.
  *
  * The extra interfaces are computed from the current state and stored nowhere. The address is neither probed on them
  * before first use nor monitored there by other nodes. So a conflicting host on those segments is found only when it
@@ -72,8 +72,9 @@ export function reannouncements(
 }
 
 /**
- * One more round of announcements for each address whose record names this node. Addresses that are moving to or from
- * another node (a hand-over or a write of the record is in progress) are skipped, so as not to compete with that node.
+ * Builds one more round of announcements for each address whose record names this node. Skips an address while it is
+ * being handed over or its record is being written. Such an address is moving to or from another node, and an extra
+ * announcement would compete with that node's.
  */
 export function announceHeldAddressesOnce(
   { node, table }: { readonly node: string; readonly table: readonly TableEntry[] },

@@ -47,7 +47,7 @@ export function initialView(node: string, instance: string): SpeakerView {
 export function buildView(state: SpeakerState): SpeakerView {
   const { ownLease, shutdown } = state;
   const isActing = ownLease.phase === "acting";
-  // A shutdown without a replacement process hands the addresses over to other nodes, releases the Lease, and is done.
+  // These are the three stages of a shutdown in which no replacement process is waiting on this node.
   const isHandingOverAll =
     shutdown?.kind === "handing-over" || shutdown?.kind === "releasing" || shutdown?.kind === "done";
   return {

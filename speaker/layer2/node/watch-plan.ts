@@ -4,11 +4,13 @@
  *
  * The speakers on an L2 segment form a ring, ordered by a hash of their names, and each is watched (probed
  * continuously) by the three that follow it. So every node watches three and is watched by three, however many nodes
- * and addresses there are. Only "voters" serve as watchers: nodes with carrier and a recently renewed Lease, which
- * count towards the majority needed to declare a node dead. The others (non-voters) may be switched off.
+ * and addresses there are.
  *
- * Choosing each holder's three watchers by a hash of the holder's and the watcher's names would limit the probes that a
- * holder receives, but not those that a node sends: one node could end up watching many.
+ * Only "voters" serve as watchers. A voter is a node with carrier and a recently renewed Lease, and declaring a node
+ * dead takes a majority of voters. A non-voter might be switched off, so it cannot be relied on to watch.
+ *
+ * Without a ring, each holder's three watchers could be chosen by hashing pairs of node names. That would limit the
+ * probes that a holder receives, but one node could end up watching many holders.
  */
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
@@ -22,8 +24,8 @@ import type { SpeakerState } from "./state.ts";
 
 export const WATCHERS_PER_NODE = 3;
 /**
- * The most non-voters that one node watches. Without a limit it would watch every holder if all other nodes lost the
- * API server and stopped renewing their Leases.
+ * The most non-voters that one node watches. If all other nodes lost the API server, they would stop renewing their
+ * Leases and become non-voters. Without a limit, the last voter would then watch every holder.
  */
 export const MAX_WATCHED_NON_VOTERS = 3;
 
@@ -97,8 +99,9 @@ function expectedHolder(
 }
 
 /**
- * Whether probing the holder for this address would mislead. A holder without a Service or endpoints stops replying on
- * purpose. If its kernel has the address as its own, it replies even when the speaker is dead.
+ * Whether probing the holder for this address would mislead. The holder stops replying on purpose if the address has no
+ * Service or no endpoints. And if the address is configured on the holder's node, the kernel replies even when the
+ * speaker is dead.
  */
 function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
   // The address's placement lists the nodes that may not announce it (`excluded`), each with a reason.

@@ -107,9 +107,9 @@ export function encodeArp(packet: ArpPacket, out: Uint8Array, offset: number): n
 }
 
 /**
- * Writes the complete reply frame for the validated ARP request at `requestOffset`. The reply is unicast to the
- * requester from the receiving interface's MAC (RFC 826, "Packet Reception"; RFC 5227 section 2.1.1 for a sender of
- * 0.0.0.0).
+ * Writes the complete reply frame for the validated ARP request at `requestOffset`. `mac` belongs to the interface that
+ * received the request. The reply goes from that MAC to the requester's (RFC 826, "Packet Reception"), even if the
+ * requester's IP address is 0.0.0.0 (RFC 5227 section 2.1.1).
  */
 export function writeArpReply(
   request: Uint8Array,

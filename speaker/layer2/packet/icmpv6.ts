@@ -5,10 +5,9 @@ import { IPV6_HEADER_BYTES, IPV6_SOURCE_OFFSET, ipv6End, NEXT_HEADER_ICMPV6 } fr
 export const ICMPV6_CHECKSUM_OFFSET = 2;
 
 /**
- * The complement of the ones' complement sum over the pseudo-header and message of the IPv6 packet at `offset`. If the
- * checksum field is zero, the result is the value to write there. For a received packet, the result is 0 exactly when
- * the checksum is correct. `optionsBytes` is the even length of the extension headers before the message, which are
- * excluded from the sum.
+ * Computes the checksum of the IPv6 packet at `offset`. If the checksum field is zero, the result is the value to write
+ * there. For a received packet, the result is 0 exactly when the checksum is correct. `optionsBytes` is the length of
+ * the extension headers before the ICMPv6 message, and must be even. Those headers are excluded from the sum.
  */
 export function icmpv6Checksum(bytes: Uint8Array, offset: number, optionsBytes = 0): number {
   const end = ipv6End(bytes, offset);

@@ -98,8 +98,8 @@ export interface MldQuery {
 }
 
 /**
- * The record type (RFC 3810 section 5.2.12): the current state in response to a query, or a state change. NDP needs no
- * source filters.
+ * The record type (RFC 3810 section 5.2.12). "listening" responds to a query, and the other two report a change. NDP
+ * needs no source filters.
  */
 export type RecordKind = "listening" | "joined" | "left";
 const RECORD_TYPES: Readonly<Record<RecordKind, number>> = { listening: 2, joined: 4, left: 3 };

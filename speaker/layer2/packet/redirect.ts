@@ -25,7 +25,7 @@ const DESTINATION_OFFSET = 24;
 const REDIRECT_BYTES = 40;
 
 export interface Redirect {
-  /** The offset of the address that the redirect declares to be on-link, meaning that it is its own next hop. */
+  /** The offset of the target address. The redirect tells the client to send to that address directly (on-link). */
   readonly targetOffset: number;
   /** The MAC and IPv6 address of the client that the redirect was sent to. */
   readonly mac: string;

@@ -10,24 +10,27 @@
  * The remedy has three parts:
  * - When a peer declares this node gone although it is running, this node stores an entry for the path to that peer.
  * - This node probes the peer at once. Any reply shows that the path works, and removes the entry.
- * - While the entry exists, this node leaves any take-over from that peer to the other nodes, which can tell whether it
- *   is really dead. If there are none, it waits for a delay that doubles each time (election/holder-failure.ts).
+ * - While the entry exists, this node leaves any take-over from that peer to the other nodes, which can tell whether
+ *   the peer is really dead. If there are no other nodes, this node takes over itself, but only after a delay. The
+ *   delay doubles each time the peer declares this node gone again (election/holder-failure.ts).
  *
  * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order, 100
- * ms apart, so the failover is 100 ms slower if this node was first in that order. With only two nodes and a gateway it
- * takes up to 7 s, because this node waits for the peer to miss a Lease renewal.
+ * ms apart, so the failover is 100 ms slower if this node was first in that order. The cost is higher in a cluster of
+ * two nodes. There a failover is normally fast because replies from the gateway show that this node's own link works.
+ * With an entry, this node also waits for the peer to miss a Lease renewal, which takes up to 7 s.
  *
  * A path that is broken for only one IP family is not covered, and still moves addresses back and forth. The peer then
  * gets replies over the other family, so it takes single addresses without declaring this node gone.
  *
  * Rejected alternatives:
  * - Letting nodes that still reach a peer veto a take-over from it. That needs a new kind of frame, and every failover
- *   would have to wait for a possible veto. Nor can a node's own probes serve as proof that it works, because a node
- *   that receives nothing still sends them.
+ *   would have to wait for a possible veto.
+ * - Treating a probe received from the peer as proof that the peer works. A peer that can no longer receive anything
+ *   still sends probes.
  * - Only delaying the take-over. That slows the failover if the peer dies, and if it does not, the address moves again
  *   when the delay ends.
- * - Leaving out the immediate probe. Briefly unplugging this node's cable also creates an entry. It could then outlast
- *   the fault by ten minutes, during which a failover from that peer would be 100 ms slower.
+ * - Leaving out the immediate probe. Briefly unplugging this node's cable also creates an entry. Without the probe,
+ *   that entry could outlast the fault by ten minutes, during which a failover from that peer would be 100 ms slower.
  */
 
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
@@ -45,7 +48,10 @@ export interface BrokenPath {
   readonly sinceMs: number;
   /** If no other node could take over from the peer, this node does not do so before this time. */
   readonly untilMs: number;
-  /** How many times the peer declared this node gone again after `untilMs` had passed. Each time doubles the delay. */
+  /**
+   * How often the peer has declared this node gone again after `untilMs`. Each time doubles the delay until the next
+   * `untilMs`.
+   */
   readonly count: number;
   /** The path has been broken for long enough to report it to the operator. */
   readonly isReported: boolean;

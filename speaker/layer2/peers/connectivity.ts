@@ -1,8 +1,8 @@
 /**
- * Tracks on which interfaces this node gets replies from other hosts, as reported by the frame worker (the thread that
- * sends and receives ARP and NDP). The node is isolated on an interface where no host replies, for example because its
- * switch port is dead. This is published in the node's Lease, so that all nodes rank it last when they choose the node
- * that announces an address.
+ * Tracks on which interfaces this node gets replies from other hosts. The reports come from the frame worker, the
+ * thread that sends and receives ARP and NDP. The node is isolated on an interface where no host replies, for example
+ * because its switch port is dead. The node publishes its isolation in its Lease. All nodes then rank it last when they
+ * choose the node that announces an address.
  */
 import type { PeersState } from "../../lease/peer-leases.ts";
 
@@ -49,9 +49,9 @@ export function onConnectivityChanged(
 }
 
 /**
- * The flags for the Lease. While an interface's connectivity is unknown, after a restart of this program or a carrier
- * loss, it stays isolated if the Lease already says so, because a restart does not fix a port. A connected state is
- * never carried over.
+ * The flags to publish in this node's Lease. An interface's connectivity is unknown after this program restarts or the
+ * interface loses carrier. If the Lease says that such an interface is isolated, it keeps that flag, because a restart
+ * does not fix a port. Otherwise the interface gets no flag until its connectivity is known.
  */
 export function connectivityToPublish(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);
@@ -59,9 +59,9 @@ export function connectivityToPublish(state: ConnectivityState): ConnectivityFla
 }
 
 /**
- * The flags by which this node ranks itself in the election. It counts as isolated as soon as it detects that, and for
- * as long as its Lease still says so. Otherwise it could rank itself first while the other nodes, which see only the
- * Lease, rank it last.
+ * The flags by which this node ranks itself in the election. The node counts as isolated as soon as it gets no replies.
+ * After replies return, it stays isolated until its Lease has been updated. Otherwise it could rank itself first while
+ * the other nodes, which see only the Lease, rank it last.
  */
 export function connectivityForElection(state: ConnectivityState): ConnectivityFlags {
   const published = publishedConnectivity(state.peerLeases);

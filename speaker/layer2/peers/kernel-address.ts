@@ -4,13 +4,14 @@ import type { TargetPlan } from "../detector/types.ts";
 type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
 
 /**
- * The addresses for which a peer's (another node's) kernel replies by itself on the L2 segment of the local interface
- * `own`; undefined if there are none. Probing them shows whether the node is up even if its speaker (Berth's agent on
- * that node) is not. The second argument is the peer's interface on that segment, with "" for an address that it lacks.
+ * Returns the addresses at which this node can probe the kernel of a peer (another node); undefined if there are none.
+ * A reply shows that the peer is up even if its speaker (Berth's agent) is not. `own` is the local interface that sends
+ * the probes. The second argument is the peer's interface on the same L2 segment, with "" for an address that it lacks.
  *
- * If that interface has no usable address, an IPv4 address of another of the peer's interfaces is used (`isBorrowed`):
- * with arp_ignore=0 Linux replies for those on every interface. The peer is assumed to have the same arp_ignore as this
- * node. Since that may be wrong, a missing reply for a borrowed address counts only if there has been a reply before.
+ * If that interface has no usable address, an IPv4 address is borrowed from another of the peer's interfaces. With
+ * arp_ignore=0, Linux replies on every interface for all its IPv4 addresses. This node assumes that the peer has the
+ * same arp_ignore as itself. That may be wrong, so a missing reply for a borrowed address counts only if the peer has
+ * replied for it before.
  */
 export function probeablePeerAddresses(
   own: NodeInterface,

@@ -1,4 +1,7 @@
-/** What this node knows about each peer (other node): its Node object, and its speaker as described by its Lease. */
+/**
+ * What this node knows about each peer (other node), from the peer's Node object and Lease. Each node runs a speaker,
+ * Berth's agent, which renews the Lease and publishes its state there.
+ */
 
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
@@ -7,14 +10,16 @@ import { findMacOwner, getLeaseStatus, type PeersState } from "../../lease/peer-
 import { type NodeInterface, withParsedSubnets } from "../candidates/interfaces.ts";
 import type { ClusterNode, SpeakerStatus } from "../candidates/order.ts";
 
-/** `speaker` is set while the Lease is fresh or expired. A released or missing Lease describes no process. */
+/** `speaker` is set while the Lease is fresh or expired. It is undefined if the Lease is released or missing. */
 export interface Peer extends ClusterNode {
   /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * The Lease is fresh, so the peer counts when deciding which side of a network partition is the majority, and is
-   * relied on to probe other nodes. One exception: while this node cannot reach the API server, `lease` is "fresh" even
-   * for a Lease that had already expired. That peer does not count until it renews its Lease.
+   * Whether the peer counts when this node decides which side of a network partition is the majority. Such a peer is
+   * also relied on to probe other nodes.
+   *
+   * This is normally true if `lease` is "fresh". But while this node cannot reach the API server, `lease` is "fresh"
+   * even for a Lease that had already expired. That peer does not count until it renews its Lease.
    */
   readonly countsForQuorum: boolean;
   /**
@@ -33,7 +38,10 @@ export interface PeerSources {
   /** The Leases of all speakers, by node name (`peers`), and the name of this node (`self`). */
   readonly peerLeases: PeersState;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
-  /** This node's own renewals are arriving through the watch, so the age of other Leases is meaningful. */
+  /**
+   * The watch is delivering this node's own Lease renewals. It therefore works, and the age of other Leases can be
+   * trusted.
+   */
   readonly canEvaluateLeases: boolean;
   /** The result of the previous evaluation. */
   readonly peers: Peers;
@@ -59,8 +67,8 @@ export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerS
 }
 
 /**
- * The state of a peer that has no Lease. Unless `canEvaluateLeases`, the watch may simply not have delivered the Lease,
- * so it is assumed to be fresh.
+ * The state of a peer that has no Lease. If `canEvaluateLeases` is false, the Lease may exist although the watch has
+ * not delivered it. It is then assumed to be fresh.
  */
 function withoutLease(canEvaluateLeases: boolean): Omit<Peer, keyof ClusterNode> {
   return { lease: canEvaluateLeases ? "none" : "fresh", countsForQuorum: false, segments: {}, leaseFingerprint: "" };
@@ -122,9 +130,10 @@ function fingerprintLease(lease: SpeakerLease): string {
 }
 
 /**
- * Extracts the state that a speaker publishes in its Lease. This includes the addresses for which the node's kernel
- * replies by itself (`kernelOwnedAddresses`), the interfaces whose gateway has stopped replying (`uplinkLost`), and
- * whether any host replies on each interface (`connectivity`).
+ * Extracts the state that a speaker publishes about its own node in its Lease. This includes:
+ * - `kernelOwnedAddresses`: the Service addresses for which that node's kernel replies to ARP or NDP by itself.
+ * - `uplinkLost`: the interfaces whose gateway has stopped replying.
+ * - `connectivity`: for each interface, whether the node's probes get a reply from any host.
  * @param known the result for an earlier Lease with the same content, whose parsed fields are reused
  */
 export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: SpeakerStatus): SpeakerStatus {
@@ -142,8 +151,9 @@ export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: 
 }
 
 /**
- * Whether the node's addresses must move because its speaker is shutting down. They need not if a new speaker process
- * (`nextInstance`) is waiting on the node: the old one passes the Lease to it, even after setting `leaving`.
+ * Whether the node's addresses must move because its speaker is shutting down. They stay if a new speaker process
+ * (`nextInstance`) is waiting on the node. The old process passes the Lease to the new one, even if it has already set
+ * `leaving`.
  */
 function isLeaving(lease: SpeakerLease): boolean {
   return lease.leaving && lease.nextInstance === "";

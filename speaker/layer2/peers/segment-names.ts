@@ -1,7 +1,7 @@
 /**
- * Gives each L2 segment a name that all nodes on it agree on, so that a node can tell from another's Lease whether they
- * share a segment. When the Lease of a node that announces an address expires, nodes on other segments leave the
- * take-over to those on its segment, which can probe it.
+ * Gives each L2 segment a name that all nodes on it agree on. A node can then tell from another node's Lease whether
+ * the two share a segment. This matters when the Lease of a node that announces an address expires. Only nodes on the
+ * same segment can probe that node, so nodes on other segments leave the take-over to them.
  *
  * `reachedPaths` holds a key (see pathKey) for each peer (other node) and local interface on which that peer has
  * replied to a probe.
@@ -10,9 +10,9 @@ import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import { parsePathKey } from "./path.ts";
 
 /**
- * The segment name of each interface, for the Lease: the alphabetically first of this node and the peers that replied
- * there and still have a Lease. Nodes that all reach each other get the same name, and a node that reaches no peer uses
- * its own name.
+ * Returns the segment name of each interface, to be published in the Lease. The name is that of the alphabetically
+ * first node on the segment. This node counts, and so does each peer that has replied on the interface and still has a
+ * Lease. Nodes that all reach each other get the same name, and a node that reaches no peer uses its own name.
  *
  * The subnet cannot serve as the name, because nodes in one subnet may be unable to reach each other, as at two sites
  * or in a private VLAN. A full list of which node reaches which would grow quadratically. If frames are lost at

@@ -1,10 +1,13 @@
 /**
  * Stores the failure detector's verdicts until they expire, and decides which ones this node may act on.
  *
- * The detector probes peers (other nodes), and a verdict is its finding that one is unresponsive: `gone` (nothing on
- * the node replies), `silent` (its kernel replies but its speaker does not) or `addresses` (only certain addresses get
- * no reply). A node with a dead port sees every peer as gone, and must not take over their addresses. So the detector
- * also probes witnesses: other hosts whose replies show that this node is still connected.
+ * The detector probes peers (other nodes). A verdict is its finding that a peer is unresponsive, and has three kinds:
+ * - `gone`: nothing on the peer replies.
+ * - `silent`: the peer's kernel replies, but its speaker does not.
+ * - `addresses`: only some of the peer's addresses get no reply.
+ *
+ * A node with a dead port sees every peer as gone, and must not take over their addresses. So the detector also probes
+ * other hosts, called witnesses. Their replies show that this node is still connected.
  *
  * Each node's speaker (Berth's agent) renews a Lease, which is "fresh" until it expires. Voting hosts are the gateway
  * and the nodes with a fresh Lease. A verdict carries three counts:
@@ -42,8 +45,9 @@ export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs">
   readonly actionable: boolean;
   /**
    * Set if the peer wrongly declared this node gone and has not replied since. The network path between the two is then
-   * probably broken, so missing replies do not show that the peer is dead. While the peer `isRenewingLease` and no
-   * third node could take over, this node waits until `untilMs` before it takes the peer's addresses.
+   * probably broken, so missing replies do not show that the peer is dead. This node leaves the peer's addresses to a
+   * third node. If there is none, it waits until `untilMs` before it takes them, unless the peer stops renewing its
+   * Lease.
    */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }
@@ -128,10 +132,6 @@ export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts 
   return changed ? kept : verdicts;
 }
 
-/**
- * For a broken path to the peer: if no other node could take over from the peer, this node waits until `untilMs`,
- * provided that the peer keeps renewing its Lease.
- */
 function brokenPathDelay(
   state: EvaluationState,
   node: string,
@@ -152,14 +152,16 @@ function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, nod
 
 /**
  * Whether this node may act on the verdict. If the peer's kernel or speaker still replies at all, this node is
- * evidently connected. Otherwise a witness must have replied. While the peer's Lease is fresh, both sides of a
- * partition may reach the API server, so only the side that sees more than half of the voting hosts may take over.
+ * evidently connected. Otherwise a witness must have replied. If the peer's Lease is fresh, the network may be
+ * partitioned with both sides reaching the API server. This node may then act only if it sees more than half of the
+ * voting hosts.
  *
- * Without a third voting host, the peer must miss a Lease renewal instead, which takes up to 7 s. Acting sooner would
- * move addresses whenever the API server is briefly slow, and more frequent renewals would add API load.
+ * If this node and the peer are the only voting hosts, neither has a majority. This node then waits for the peer to
+ * miss a Lease renewal, which takes up to 7 s. Acting sooner would move addresses whenever the API server is briefly
+ * slow, and more frequent renewals would add API load.
  *
- * A dead node stays a voting host for the 10 s until its Lease expires. If a second node dies in that time and the rest
- * are no majority, they act on the second failure only when the first Lease expires.
+ * A dead node stays a voting host for the 10 s until its Lease expires. If a second node dies in that time, the
+ * survivors may have no majority. They then act on the second failure only when the first node's Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
   const { node, seen, stations } = verdict;
@@ -172,8 +174,8 @@ function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: nu
 }
 
 /**
- * Whether nothing at all is received from the node. That includes `silent` if its kernel cannot be probed. The verdict
- * then needs witnesses, and covers all the node's addresses.
+ * Whether nothing at all is received from the peer. A `silent` verdict counts too if this node cannot probe the peer's
+ * kernel. Such a verdict needs witnesses, and covers all the peer's addresses.
  */
 export function isUnreachable({ kind, isKernelUnknown }: EvaluatedVerdict): boolean {
   return kind === "gone" || (kind === "silent" && isKernelUnknown === true);

@@ -68,7 +68,7 @@ export interface ScanState {
   readonly hosts: Readonly<Record<string, string>>;
   /**
    * The pools, as "POOL/IPv4" or "POOL/IPv6", in which a probe got no reply. That rules out proxy ARP there. The same
-   * array is reused while neither it nor `hosts` changes.
+   * array is reused until this list or `hosts` changes.
    */
   readonly unanswered: readonly string[];
   readonly wakeAt: number;
@@ -185,9 +185,9 @@ function updateForeignHosts(scan: ScanState): ScanState {
 /**
  * The pools in which a probe got no reply.
  *
- * A pool stays listed after Services have taken all of its addresses that got no reply. Otherwise the foreign hosts on
- * its remaining addresses would be mistaken for proxy ARP, and their addresses would be allocated next. It is dropped
- * if instead a host starts to reply for those addresses, as happens when proxy ARP is turned on.
+ * Services may take all of a pool's addresses that got no reply, leaving only those of foreign hosts. The pool then
+ * stays listed. Otherwise the controller would mistake those hosts for proxy ARP, and allocate their addresses next.
+ * The pool does leave the list if its unanswered addresses start to get replies, as when proxy ARP is turned on.
  */
 function unansweredPools({ targets, results, hosts, unanswered }: ScanState): readonly string[] {
   return [...Map.groupBy(targets, ({ poolFamily }) => poolFamily)].flatMap(([key, group]) => {

@@ -24,8 +24,8 @@ export interface ScanTarget {
 }
 
 /**
- * This node, its interfaces, and the segment that any node's interface is on. `segmentOf` returns undefined if that is
- * unknown.
+ * This node's name and interfaces. `segmentOf` returns the name of the L2 segment that the given interface of any node
+ * is on, or undefined if that is unknown.
  */
 export interface ScanTopology {
   readonly node: string;
@@ -40,9 +40,10 @@ const MAX_RANGE_LENGTH = 1_024n;
 
 /**
  * The interfaces on which this node could announce the pools' addresses, whether or not it is the node that scans them.
- * Every node opens its sockets there before the first address is allocated, so that it can confirm early that other
- * hosts reply on them. Nodes that have confirmed this are preferred for new addresses. If the nodes only began at the
- * first allocation, the first node to confirm it would get all addresses of the first Services.
+ *
+ * New addresses go preferably to nodes that have received a reply from another host on the interface. Every node
+ * therefore opens its sockets on these interfaces before the first address is allocated. If the nodes waited for that
+ * allocation, the first node to receive a reply would get all addresses of the first Services.
  */
 export function findPoolInterfaces(
   next: readonly NextAddresses[],
@@ -80,8 +81,8 @@ export function selectScanTargets(
       const ip = { family: range.family, value: range.first };
       const own = interfacesForAddress(topology.interfaces, l2.interfaces, ip).find((iface) => iface.carrier);
       if (own === undefined) continue;
-      // Candidates are ranked by a hash of `address`. Pass the pool's name there: the first free address changes with
-      // every allocation, which would keep moving the scan to another node.
+      // Candidates are ranked by a hash of `address`, so pass the pool's name as `address`. The first free address
+      // would not do: it changes with every allocation, which would keep moving the scan to another node.
       const rankingInput = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
       if (!isScanner.has(own.name))
         isScanner.set(own.name, isFirstOnSegment(rankCandidates(rankingInput, nodes).ordered, topology));

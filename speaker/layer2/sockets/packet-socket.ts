@@ -24,10 +24,10 @@ import { BATCH_FRAMES } from "./frame-batch.ts";
 
 const SOCKADDR_LL_BYTES = 20;
 /**
- * The kernel caps this at net.core.rmem_max and doubles it. With the default cap that holds about 550 frames, twice as
- * many as a socket's default buffer. It is kept small because after a stall this process catches up on the queued
- * frames, to see whether another node has announced its addresses. That catch-up reads a limited number of frames,
- * which must cover the whole queue.
+ * The kernel caps this size at net.core.rmem_max and then doubles it. With the default cap, the buffer holds about 550
+ * frames, twice as many as a socket's default buffer. It must stay small. After a stall, this process reads the queued
+ * frames to see whether another node has announced its addresses. It reads only a limited number of them, and the queue
+ * must not be longer than that.
  */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
@@ -45,7 +45,8 @@ export class PacketSocket {
 
   /**
    * Opens the socket with protocol 0, so that it receives nothing, attaches the filter, and only then binds it. No
-   * unfiltered frame is ever queued. Throws BerthError `os` without NET_RAW or if the interface is gone.
+   * unfiltered frame is ever queued. Throws a BerthError with code "os" if the process lacks NET_RAW or the interface
+   * is gone.
    */
   constructor(etherType: number, interfaceIndex: number, filter: Uint8Array) {
     this.fd = openUnbound();
@@ -68,9 +69,10 @@ export class PacketSocket {
 
   /**
    * Puts the interface in promiscuous mode (PACKET_MR_PROMISC) for as long as the socket is open. The filter drops
-   * frames for other hosts. Wireless chips that handle ARP and NDP in firmware, such as the Raspberry Pi's, pass those
-   * requests to the kernel only in this mode (brcmfmac, _brcmf_set_multicast_list). Without it no request would get a
-   * reply, and an address would work only until the entries that clients cached from its gratuitous ARP expire.
+   * frames for other hosts. Some wireless chips, such as the Raspberry Pi's, handle ARP and NDP in firmware. They pass
+   * requests to the kernel only in this mode (brcmfmac, _brcmf_set_multicast_list). Without it, Berth could not reply
+   * to any request. Clients would learn an address only from its gratuitous ARP, and lose it when that cache entry
+   * expires.
    */
   enablePromiscuous(interfaceIndex: number): void {
     // struct packet_mreq { int ifindex; u16 type; u16 alen; u8 address[8]; };

@@ -1,9 +1,9 @@
 /**
- * The addresses that the worker thread, which handles ARP and NDP, knows about, and the index in which received frames
- * are looked up:
- * - held addresses, which this node announces. The main thread sends their complete list, called the table.
- * - listened addresses, for which other hosts' announcements are reported.
- * - probed addresses, whose replies must be recognised.
+ * The addresses that the worker thread knows about, and the index in which it looks up received ARP and NDP frames.
+ * There are three kinds of address:
+ * - Held addresses, which this node announces. The main thread sends their complete list, called the table.
+ * - Listened addresses. The worker tells the main thread when another host announces one of them.
+ * - Probed addresses. The worker must recognise the replies to its probes for them.
  */
 import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../frames/address-index.ts";
 import type { AnnounceRequest } from "../frames/announcer.ts";
@@ -35,9 +35,9 @@ export class AddressTable {
   /** Finished probes, and until when their groups are kept. Bounded by the probes made within KEEP_PROBED_GROUP_MS. */
   readonly #lingering = new Map<number, { readonly entry: TableEntry; readonly untilMs: number }>();
   /**
-   * Held addresses that get no replies for now, because another node announced them. Each maps to the sequence number
-   * of the `lost` message that reported this to the main thread. Bounded: an entry is removed by the first table that
-   * the main thread builds after reading that message.
+   * Held addresses for which the worker has stopped replying, because another node announced them. Each maps to the
+   * sequence number of the `lost` message that reported this to the main thread. Bounded, because an entry is removed
+   * when the main thread has read that message and sent a new table.
    */
   readonly #lost = new Map<string, number>();
   #lossCount = 0;
@@ -54,7 +54,8 @@ export class AddressTable {
   }
 
   /**
-   * Sets the table. `lossSeen` is the number of the last `lost` message that the main thread had read when it built it.
+   * Sets the table. `lossSeen` is the number of the last `lost` message that the main thread read before building this
+   * table.
    */
   replace(message: Extract<ToWorker, { type: "table" }>): void {
     this.#entries = message.entries;
@@ -80,8 +81,8 @@ export class AddressTable {
   }
 
   /**
-   * Sets the addresses that are probed to check that other nodes are alive, which only need to be recognised in
-   * replies, and the MACs of those nodes.
+   * The failure detector probes these addresses to check that other nodes are alive, and `peerMacs` are the MACs of
+   * those nodes. The addresses are indexed only so that the replies are recognised.
    */
   setDetectorAddresses(addresses: readonly string[], peerMacs: Iterable<string>): void {
     this.#detectorAddresses = addresses;
@@ -106,8 +107,8 @@ export class AddressTable {
 
   /**
    * The keys of the solicited-node groups to join. Probed addresses come first, because their groups must be joined
-   * before the first probe (RFC 4862 section 5.4.2). Held addresses follow, including those in `#lost`, since this node
-   * usually starts replying for those again.
+   * before the first probe (RFC 4862 section 5.4.2). Held addresses follow. They include the addresses in `#lost`,
+   * because this node usually resumes replying for them.
    */
   groupKeys(sockets: { getInterface(name: string): { readonly index: number } | undefined }): ReadonlySet<number> {
     const keys = new Set<number>();

@@ -1,8 +1,8 @@
 /**
- * Runs in the worker thread that handles ARP and NDP, and deals with claims: frames in which another host announces,
- * replies for or probes an address in the table (the addresses that this node announces). Claims are reported to the
- * main thread. To decide which node keeps the address, the main thread reads the holder record, the field of the
- * VirtualIP object that names the announcing node.
+ * Runs in the worker thread that handles ARP and NDP, and reports claims to the main thread. The "table" lists the
+ * addresses that this node announces. A "claim" is a frame in which another host announces, replies for or probes one
+ * of them. To decide which node keeps the address, the main thread reads the holder record, the field of the VirtualIP
+ * object that names the announcing node.
  *
  * If a peer (another node of the cluster) announces such an address and the main thread does not respond promptly, the
  * worker withdraws the address (stops replying for it) by itself. Clients have already received the peer's
@@ -41,8 +41,8 @@ export class ConflictMonitor {
    */
   readonly #unacknowledged = new Map<string, { readonly mac: string; readonly dueAt: number }>();
   /**
-   * Addresses that peers announced during the stall whose backlog is being read. Undefined at other times. Bounded by
-   * the table.
+   * The addresses that peers announced while this thread was stalled. Defined only between `beginBacklog` and
+   * `endBacklog`. Bounded by the table.
    */
   #lostDuringStall: Map<string, LostAddress> | undefined;
   /** When each address was added to the table. Bounded by the table. */
@@ -79,9 +79,9 @@ export class ConflictMonitor {
    * address over, the conflict is still resolved:
    * - If this node can reach the API server, it reads the newer holder record and withdraws.
    * - If not, it defends the address by announcing it, as against any foreign host. The new node recognises this node's
-   *   MAC, since it must have read the Leases before taking over. It rereads the holder record and withdraws, unless
-   *   the record names the new node. In that case both reply until this node reaches the API server again, just as they
-   *   would without a stall.
+   *   MAC, since it must have read the Leases before taking over. The new node then rereads the holder record, and
+   *   withdraws unless it is the recorded holder. If it is, both nodes reply until this node reaches the API server
+   *   again, just as they would without a stall.
    */
   endBacklog(): readonly LostAddress[] {
     const announced = [...(this.#lostDuringStall?.values() ?? [])];

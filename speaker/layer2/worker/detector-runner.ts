@@ -1,7 +1,8 @@
 /**
- * Runs the failure detector, which probes targets (the other nodes and the gateway) with ARP and NDP, in the worker
- * thread that owns the packet sockets. Feeds it replies and alarms, sends its probes and posts its findings to the main
- * thread. An alarm is a broadcast probe by which another node signals that an address has stopped getting replies.
+ * Runs the failure detector in the worker thread that owns the packet sockets. The detector probes the other nodes and
+ * the gateway, its "targets", with ARP and NDP. This class passes received replies and alarms to the detector, sends
+ * the detector's probes, and posts its findings to the main thread. An alarm is a broadcast probe from another node,
+ * which signals that its probes for an address are going unanswered.
  */
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
@@ -43,8 +44,8 @@ export class DetectorRunner {
   }
 
   /**
-   * The targets' node addresses and Service addresses. Received frames must be matched against them for replies to be
-   * recognised.
+   * The targets' node addresses and Service addresses. The caller recognises replies by matching received frames
+   * against this list.
    */
   get addresses(): readonly string[] {
     return this.#addresses;
@@ -95,9 +96,9 @@ export class DetectorRunner {
   }
 
   /**
-   * Passes on the replies and alarms received, then handles timeouts. A probe may only count as lost if no frame is
-   * waiting to be read, which is what `isDrained` means. Returns when to call again, or Infinity if not drained, since
-   * the next iteration calls again anyway.
+   * Passes the received replies and alarms to the detector, then handles timeouts. `isDrained` means that no frame is
+   * waiting to be read. Only then may a probe count as lost. Returns when to call again. Returns Infinity if frames are
+   * still waiting, since the next loop iteration calls again anyway.
    */
   tick(now: number, isDrained: boolean): number {
     if (this.#replies.length > 0 || this.#alarms.length > 0) {

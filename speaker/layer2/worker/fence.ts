@@ -15,8 +15,9 @@ import { assertNever } from "../../../lib/runtime/errors.ts";
 /** The loop polls for at most 50 ms, so this is three missed iterations. */
 export const LOOP_GAP_MS = 150;
 /**
- * After a longer gap, finding no announcement in the receive queue is not enough to go on replying. A peer that takes
- * an address over announces it for under five seconds, so if those frames were missed, no more will follow.
+ * After a gap longer than this, the worker fences itself even if no peer's announcement is in the receive queue. A peer
+ * that takes an address over sends announcements for under five seconds. If the worker missed them during the gap, it
+ * would get no other sign of the take-over.
  */
 export const LONG_GAP_MS = 5000;
 export const MAIN_THREAD_TIMEOUT_MS = 3000;

@@ -54,7 +54,10 @@ export class FrameLoop {
   readonly #sender = new FrameSender(this.#sockets, (result) => this.#onProbeResult(result));
   readonly #detector = new DetectorRunner(this.#sockets, this.#counters, (message) => this.#post(message));
   readonly #sameSegment = new SameSegmentDetector(this.#sockets, (message) => this.#post(message));
-  /** Corrects the ICMPv6 redirects in which this node's kernel gives clients the MAC of an address's previous node. */
+  /**
+   * After an address has moved here, this node's kernel may send clients ICMPv6 redirects that carry the previous
+   * node's MAC. This sends those clients the right MAC.
+   */
   readonly #redirects = new RedirectCorrector(this.#sockets, this.#counters);
   readonly #announcements = new ObservedAnnouncements(this.#counters);
   readonly #groups = new GroupMembership(this.#sockets, this.#counters);
@@ -64,16 +67,18 @@ export class FrameLoop {
   #knownLinks: readonly Link[] = [];
   #fence = createFence(bootMs());
   /**
-   * When the current iteration began. This overrides the fence state's `loopAt`, so that an iteration without a stall
-   * does not have to allocate a new fence state.
+   * When the current iteration began. It is kept outside the fence state and replaces that state's `loopAt`, so that an
+   * iteration without a stall need not allocate a new fence state.
    */
   #iterationAt = this.#fence.loopAt;
   /**
-   * Reports other hosts' use of held addresses to the main thread, and stops replying for an address that a peer
-   * announces if that thread does not respond.
+   * Tells the main thread when another host uses a held address. If a peer announces a held address and the main thread
+   * does not respond to the report, this makes the worker stop replying for that address.
    */
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
-  /** Collected while frames are read and passed to the prober in one step. Bounded by the frames of one iteration. */
+  /**
+   * The replies collected while frames are read. They go to `#sender` together. Bounded by the frames of one iteration.
+   */
   #probeReplies: ProbeReply[] = [];
   readonly #failures = new SocketFailures();
   #now = bootMs();
@@ -94,7 +99,7 @@ export class FrameLoop {
      */
     onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
     onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
-    /** An alarm is a peer's broadcast probe, which signals that its unicast probes for an address got no reply. */
+    /** A peer whose unicast probes for an address get no reply broadcasts a probe as an "alarm" to the other nodes. */
     onAlarm: (iface, request) => this.#detector.onAlarm({ ...request, interface: iface.name }),
   };
   readonly #post = (message: FromWorker): void => this.#port.postMessage(message);
@@ -103,7 +108,9 @@ export class FrameLoop {
     this.#port = port;
   }
 
-  /** Runs until a `stop` message. It never yields to the thread's event loop, which posting messages does not need. */
+  /**
+   * Runs until a `stop` message. It never yields to the thread's event loop, because messages can be posted without it.
+   */
   run(): void {
     this.#watchSockets();
     this.#post({ type: "ready", wakeFd: this.#poller.wakeFd });
@@ -151,8 +158,8 @@ export class FrameLoop {
       case "fenced":
         this.#sender.cancelAllAnnouncements(this.#now);
         this.#detector.discardPending(this.#now);
-        // Frames were lost, possibly including replies to our probes, unless the only cause is an unresponsive main
-        // thread.
+        // "main-silent" means that the main thread is unresponsive. With any other reason, received frames were lost,
+        // and they may have included replies to this node's probes.
         if (effect.reason !== "main-silent") this.#sender.failProbes(this.#now);
         this.#post(effect);
         return;
@@ -189,7 +196,8 @@ export class FrameLoop {
     this.#knownLinks = links;
     this.#sameSegment.reset();
     this.#reconcile();
-    // After a bond failover the kernel announces only addresses that are configured on the interface.
+    // After a bond failover the kernel announces only the addresses configured on the interface. Held addresses are not
+    // configured there, so announce them here.
     const failovers = this.#links.takeFailovers();
     for (const { index, name } of this.#sockets.interfaces())
       if (failovers.includes(index)) this.#announce(this.#table.heldOn(name));
@@ -282,9 +290,9 @@ export class FrameLoop {
   }
 
   /**
-   * Handles a frame in which another host announces, replies for ("answer") or probes an address that this worker
-   * tracks (`#table.index`). `how` says which. The counter "heard" counts such frames for held addresses, and
-   * "heard-not-told" those of them that a rate limit kept from the main thread.
+   * Handles a frame from another host about an address in `#table.index`. `how` says whether the frame is an
+   * announcement, a reply ("answer") or a probe. The counter "heard" counts such frames for held addresses.
+   * "heard-not-told" counts those that were not reported to the main thread because of a rate limit.
    */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
     // `isDetectorReply` marks a reply to one of the failure detector's probes.
@@ -319,7 +327,7 @@ export class FrameLoop {
     }
     if (this.#conflicts.tick(this.#now)) this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
     const mayCountLosses = hasReadAllFrames && mayReply(this.#fence);
-    // A receive queue may have overflowed during the delay, and a dropped reply must not count as a loss.
+    // If the detector runs late, a receive queue may have overflowed. A dropped reply must not count as a lost probe.
     if (mayCountLosses && this.#detector.isLate(this.#now)) this.#checkDrops();
     const detectorAt = this.#detector.tick(this.#now, mayCountLosses);
     const senderAt = this.#sender.tick(this.#now);

@@ -30,9 +30,9 @@ export class FramePort {
   /** An eventfd that the worker polls along with its sockets. Writing to it wakes the worker to read its messages. */
   #wakeFd: number | undefined;
   /**
-   * The sequence number of the last "lost" message, in which the worker lists addresses that it has stopped replying
-   * for because another node announced them. It is sent back with each "table" (the list of addresses to announce), so
-   * that the worker can tell whether the table takes that message into account.
+   * The sequence number of the last "lost" message received. The worker sends "lost" when it stops replying for
+   * addresses because another node announced them. This thread includes the number in each "table" message, which lists
+   * the addresses to announce. The worker can then tell whether the table was built before or after the loss.
    */
   #lossSeen = 0;
   #closing = false;
@@ -99,8 +99,8 @@ export class FramePort {
     if (message.type === "worker-alive") return;
     if (message.type === "ready") this.#wakeFd = message.wakeFd;
     if (message.type === "lost") this.#lossSeen = message.loss;
-    // Another host announced an address, and the worker now checks that the main thread is running, so confirm that at
-    // once. Otherwise the worker assumes that the main thread has stalled, and stops replying for the address.
+    // The worker has reported another host's announcement, and waits for a sign of life from this thread. Without a
+    // prompt one, it assumes that this thread has stalled, and stops replying for the address.
     if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }

@@ -26,7 +26,10 @@ export class Inbox {
   readonly announceRequests: AnnounceRequest[] = [];
   /** One-off checks of whether any host, or a particular one, replies for an address. */
   readonly addressProbeRequests: ProbeRequest[] = [];
-  /** After a stall the worker stops replying, which is called a fence. These are the numbers of the fences to lift. */
+  /**
+   * After a stall the worker stops replying until the main thread lets it resume. Each such stop is a numbered "fence".
+   * These are the fences after which the worker may now resume.
+   */
   readonly resumedFences: number[] = [];
 
   /** Collects up to `limit` queued messages. Returns undefined, without allocating, if there are none. */

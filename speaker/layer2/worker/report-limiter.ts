@@ -10,8 +10,8 @@ export interface ReportLimits {
 }
 
 /**
- * For frames about addresses that this node announces. The limit has a cost: if another node has taken over the same
- * address, a frame that would show this node that the other one is announcing it may go unreported.
+ * For frames about addresses that this node announces. The limit has a cost. If another node announces the same
+ * address, the frame that reveals this may go unreported.
  */
 export const OWN_ADDRESS_REPORT_LIMITS: ReportLimits = { perAddress: 10, total: 1000 };
 /**

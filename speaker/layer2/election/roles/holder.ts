@@ -25,8 +25,8 @@ export function runHolderRole(context: ElectionContext): void {
     if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
     else if (shouldWithdrawWithoutSuccessor(exclusion)) stopAnnouncing(context, "not-candidate");
   } else if (context.view.handingOverAll) {
-    // This node is shutting down and marks its Lease as leaving. Other nodes that see the mark take over by themselves,
-    // so give them time first. Without a successor, keep announcing until the process exits.
+    // This node is shutting down and marks its Lease as leaving. Other nodes take over by themselves when they see that
+    // mark, so wait a moment before handing over. Without a successor, keep announcing until the process exits.
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
@@ -52,10 +52,10 @@ function handOverIfRequested(context: ElectionContext): boolean {
 }
 
 /**
- * If the node got the exclude-from-external-load-balancers label or the drained annotation while announcing, often
- * ahead of maintenance, hands over at once to a candidate with a lower `lastResort` (0 normal, 1 labelled, 2 drained).
- * If there is none the address stays. A candidate that appears later gets it only after the usual delay for moves to a
- * preferred node.
+ * Handles a node that gets the exclude-from-external-load-balancers label or the drained annotation while it announces
+ * the address, often ahead of maintenance. `lastResort` is 0 for a normal node, 1 for a labelled one and 2 for a
+ * drained one. This node hands over at once to a candidate with a lower value, and keeps the address if there is none.
+ * A candidate that appears later gets the address only after the usual delay for moves to a preferred node.
  */
 function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
   const { announcing } = context.state;

@@ -1,7 +1,8 @@
 /**
- * The named role: the record (`VirtualIP.status.holder`) names this node as the one to announce the address, but it is
- * not announcing, because it was only just named or stopped temporarily. It starts, resumes, or declines by passing the
- * address to another candidate (a node that may announce it).
+ * The record (`VirtualIP.status.holder`) names the node that is to announce an address. This node is in the "named"
+ * role if the record names it but it is not announcing. It has either only just been named, or has stopped temporarily.
+ * The node then starts announcing, or declines by passing the address to another candidate. A candidate is a node that
+ * may announce the address.
  *
  * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process (Berth's
  * agent on a node). `placement` has the address's candidates in order of preference (`ordered`) and the local
@@ -61,24 +62,26 @@ export function runNamedRole(context: ElectionContext): void {
     declineAddress(context);
     return;
   }
-  // The address was long unannounced for lack of endpoints, and no previous holder (`from`) is handing it over. Check
-  // that no other host has taken it.
+  // The address went unannounced for a long time because it had no endpoints. Check that no other host has started to
+  // use it, unless a previous holder (`from`) is handing it over.
   if (state.idleEndedMs !== undefined && record.from === "") {
     startProbe(context, "after-idle");
     return;
   }
-  // A record that was already there when this process started ("start") is inherited from the previous speaker on this
-  // node. Mark its epoch as reported, so that it causes no event about a move. The address is announced anyway, because
-  // the previous speaker may have stopped announcing it.
+  // "start" means that the record already existed when this process started. The previous speaker on this node had the
+  // address, so it has not moved. Mark the epoch as reported, so that no event about a move is emitted. Still announce
+  // the address, because the previous speaker may have stopped doing so.
   if (record.instance !== context.view.instance && state.recordSource === "start")
     state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
   announceAsHolder(context, recordedInterface);
 }
 
 /**
- * Whether this node was newly named although it is isolated (no host replies to it) and the next candidate is not. The
- * node that wrote the record did not know that yet. Addresses that this node has already announced are kept:
- * `reportedEpoch` is the last epoch in which it reported that it started to announce.
+ * Whether this node should decline because it is isolated and the next candidate is not. A node is isolated if no host
+ * replies to its probes. The node that wrote the record did not know about the isolation yet.
+ *
+ * This node declines only an address that it has not announced yet. `reportedEpoch` is the last epoch in which it
+ * reported that it had started to announce.
  */
 function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
   const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
@@ -86,9 +89,9 @@ function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, rec
 }
 
 /**
- * Whether the record came from the watch within `stallBacklogMs` after this process noticed a stall (at `stalledMs`),
- * and not from the response to a request ("answer"). The event may have been queued during the stall, so it may be
- * arbitrarily old.
+ * Whether the record came from a watch event just after this process stalled. Such an event may have been queued during
+ * the stall, so it may be arbitrarily old. `stalledMs` is when the process noticed the stall. The source "answer" means
+ * that the record came from the response to an API request, not from the watch.
  */
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;

@@ -69,9 +69,10 @@ export function runStandbyRole(context: ElectionContext): void {
 }
 
 /**
- * During an API outage, the recorded holder may have been paused while another node announced the address and then
- * stopped. The holder cannot learn of that when it resumes, and clients keep the other node's MAC. This sends one ARP
- * or NDP probe, because a holder without API access announces again whenever another node probes its address.
+ * Makes the recorded holder announce again during an API outage. The holder may have been paused while another node
+ * announced the address for a time. Clients then still use the other node's MAC, and the resumed holder cannot know it.
+ * One ARP or NDP probe is enough, because a holder without API access announces again whenever another node probes its
+ * address.
  */
 function promptResumedHolder(context: ElectionContext, iface: LocalInterface): void {
   const { state } = context;
@@ -95,8 +96,8 @@ function promptResumedHolder(context: ElectionContext, iface: LocalInterface): v
 function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undefined {
   const { record } = context.state;
   if (!context.view.hasApi || context.view.handingOverAll) return undefined;
-  // No node announces an address whose record is missing or names no node (""), because a holder stops before it
-  // releases the record. A host outside the cluster may be using it, so it is still probed first.
+  // If the record is missing or names no node (""), no node is announcing, because a holder stops before it clears its
+  // name. This node still probes first, since a host outside the cluster may be using the address.
   if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
   if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
   // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
@@ -125,9 +126,9 @@ function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: 
 }
 
 /**
- * Until when to wait for this node to learn whether other hosts reply to it; 0 if there is no need to wait. Nodes begin
- * to probe each other only once an address exists, so this is unknown for the cluster's first address. If no reply has
- * arrived by then, the claim proceeds anyway.
+ * A claim waits until this node knows whether other hosts reply to it. Returns the time at which the claim proceeds
+ * even without a reply, or 0 if there is no need to wait. The wait affects the cluster's first address, because nodes
+ * begin to probe each other only once an address exists.
  */
 function connectivityKnownAtMs(context: ElectionContext): number {
   const own = ownCandidate(context);

@@ -1,6 +1,6 @@
 /**
- * Polls the kernel state that is read from files without change notifications: arp_ignore, proxy_arp, rp_filter and the
- * routes. Changes are posted as inputs to the main loop of the speaker, Berth's per-node process.
+ * Polls arp_ignore, proxy_arp, rp_filter and the routes. They are read from files, which give no notification of
+ * changes. Changes are posted as inputs to the main loop of the speaker, Berth's per-node process.
  */
 
 import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../../host/gateways.ts";
