@@ -15,7 +15,7 @@ import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { buildChain, type Chain, type Link } from "./chain.ts";
 import { checkHolder } from "./holder.ts";
-import { controllerLink, warningLink } from "./service.ts";
+import { controllerLink, outsidePoolOrReservedLink } from "./service.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   // The controller's allocation state (the pools, and which addresses are in use), rebuilt from the cluster's objects.
@@ -23,7 +23,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   const owner = ownerOf(allocations, ip);
   // Warns if an assigned address is no longer in its pool, or if the cluster itself uses it, as a ClusterIP for
   // example.
-  const warning = owner.type === "vip" ? warningLink(snapshot, owner.vip) : undefined;
+  const warning = owner.type === "vip" ? outsidePoolOrReservedLink(snapshot, owner.vip) : undefined;
   const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), usageLink(owner)];
   const subject = `Address ${formatIp(ip)}`;
   if (owner.type !== "vip")

@@ -35,7 +35,7 @@ export function explainService(snapshot: Snapshot, service: Service): Chain {
   const links = [
     specLink,
     controllerLink(snapshot),
-    ...vips.flatMap((vip) => warningLink(snapshot, vip) ?? []),
+    ...vips.flatMap((vip) => outsidePoolOrReservedLink(snapshot, vip) ?? []),
     addressLink(snapshot, service),
     ...sharingLinks(snapshot, vips),
     ...(isStatusOverwritten(snapshot, service) ? [statusLink(service)] : []),
@@ -114,7 +114,7 @@ function addressLink({ context }: Snapshot, service: Service): Link {
 }
 
 /** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example for a node. */
-export function warningLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
+export function outsidePoolOrReservedLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
   const warning = addressWarning(vip, context);
   if (warning === undefined) return undefined;
   const stillWorks = warning.reason === "AddressOutsidePool" && !vip.conditions.some(isProblemCondition);
