@@ -4,7 +4,7 @@ import { hasData, Prometheus } from "../deploy/prometheus.ts";
 import type { Lab } from "../lab/lab.ts";
 import { outsideLink } from "../lab/plan.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
+import { Berth, target } from "./berth.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
 /**
@@ -27,9 +27,10 @@ describe("monitoring", () => {
     lab = shared.lab;
     berth = new Berth(lab);
     await berth.install();
-    const ofControllers = ["-l", "app.kubernetes.io/name=berth,app.kubernetes.io/component=controller"];
-    const podIps = "jsonpath={.items[*].status.podIP}";
-    const controllers = await berth.kubectl("-n", berthNamespace, "get", "pods", ...ofControllers, "-o", podIps);
+    // An earlier test may have replaced the controllers, whose old pods are listed until they have terminated.
+    const controllers = (await berth.pods("controller"))
+      .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+      .map(({ status }) => status.podIP ?? "");
     startedAt = Date.now();
     prometheus = await Prometheus.start({
       // The control plane's namespace can reach nodes and pods, and the test can reach it.
@@ -37,12 +38,12 @@ describe("monitoring", () => {
       spawn: (argv) => lab.spawn(lab.controlPlane.name, argv),
       scraped: [
         ...lab.nodes.map(({ ipv4 }) => ({ address: target(ipv4, 7473) })),
-        ...controllers.split(" ").map((ip) => ({ address: target(ip, 7472) })),
+        ...controllers.map((ip) => ({ address: target(ip, 7472) })),
       ],
       rules,
     });
     // Prometheus sees no increase for anything that happens before a program's first scrape.
-    const programs = lab.nodes.length + controllers.split(" ").length;
+    const programs = lab.nodes.length + controllers.length;
     const asked = async () => ((await prometheus.range("up == 1", 2)).length === programs ? true : undefined);
     await lab.waitFor("every program to be scraped", asked);
   }, 600_000);
