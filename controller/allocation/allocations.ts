@@ -102,6 +102,7 @@ export interface StatusClaim {
 export interface PendingVip {
   readonly name: string;
   readonly pool: string;
+  /** The namespaces of the Services that will use the address. It counts against the quota of each. */
   readonly namespaces: ReadonlySet<string>;
 }
 

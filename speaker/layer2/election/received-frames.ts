@@ -85,8 +85,8 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
 /**
  * Notes a reply from a node that seems to have taken the address over. This node trusts that node to hold the address
  * for `TIMES.trustAnnouncementMs` after `lastAnnouncer.atMs`. Further replies restart that period only if the new
- * holder was also seen announcing. Otherwise the period ends and this node probes the new holder, which makes it
- * announce (see onPeerProbe).
+ * holder was also seen announcing. Otherwise the period runs out and this node probes the new holder. During an API
+ * outage, that probe makes the new holder announce (see onPeerProbe).
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
@@ -142,9 +142,10 @@ function takeOverGraceMs({ view }: ElectionContext): number {
 
 /**
  * Announces again after the grace period in which this node ignored a lower-ranked node's announcement. Both nodes may
- * have sent all their rounds within that period, and would otherwise never notice each other again. The record may name
- * the other node, although this node cannot read it. In that case the other node responds with an announcement, which
- * this node no longer ignores. If the other node had only missed this node's announcement, it withdraws.
+ * have sent all their rounds within that period, and would otherwise never notice each other again. The other node may
+ * have written itself into the record while this node cannot reach the API server. In that case the other node responds
+ * with an announcement, which this node no longer ignores. If the other node had only missed this node's announcement,
+ * it withdraws.
  */
 export function reannounceAfterTakeOverRace(context: ElectionContext): void {
   const { state } = context;
@@ -167,8 +168,8 @@ export function reannounceAfterTakeOverRace(context: ElectionContext): void {
 /**
  * A peer probes an address before taking it over, so the peer no longer regards this node as a working holder. Usually
  * the cause is that this node has lost its API connection. But etcd may also have been restored from a backup with a
- * different record. If the backup was less than one Lease renewal old, this node sees no decrease in resourceVersion.
- * Only reading the record then reveals the restore.
+ * different record. The speaker normally detects a restore when the resourceVersion of its own Lease decreases, but
+ * that does not happen if the backup is less than one Lease renewal old. Only reading the record then reveals it.
  */
 function onPeerProbe(context: ElectionContext): void {
   const { state, now } = context;

@@ -24,7 +24,10 @@ const BATCH_INTERVAL_MS = 1_000;
  * minutes old.
  */
 const RESCAN_FREE_MS = 480_000;
-/** Addresses in use are rescanned sooner, so that a pending Service gets an address soon after the user frees it. */
+/**
+ * Addresses for which a host outside the cluster replied are rescanned sooner, so that a pending Service gets one soon
+ * after that host stops using it.
+ */
 const RESCAN_USED_MS = 60_000;
 /** The delay after a probe could not be sent. */
 const RETRY_MS = 10_000;
