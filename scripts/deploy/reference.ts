@@ -41,7 +41,7 @@ export function buildReference(): string {
     "## IPPool\n\nSee also `kubectl explain ippool.spec` and `ippool.status`.\n",
     markdownTable(["field of `spec`", "default", "description"], fieldRows(readPoolSpecSchema(), "")),
     "## Flags\n\nSet a flag through its environment variable: `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`. For the controller, use `deployment/berth-controller`.\n",
-    `Leave these variables to the manifest: ${[...downwardApiVariables].join(", ")} (the socket used by the pod's startupProbe).\n`,
+    `The manifest sets these variables from the pod's own fields, so do not change them: ${[...downwardApiVariables].join(", ")}.\n`,
     "### Both programs\n",
     markdownTable(flagColumns, flags.both),
     "### Controller\n",

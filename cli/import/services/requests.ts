@@ -68,7 +68,7 @@ export function convertPoolRequest(
     );
     return {};
   }
-  if (allowsNamespace(pool, service.meta.namespace)) return { [POOL_ANNOTATION]: pool.newName };
+  if (mayAllowNamespace(pool, service.meta.namespace)) return { [POOL_ANNOTATION]: pool.newName };
   const text = `Keeps its address from pool "${requestedPool}", which is restricted to other namespaces. If recreated, the Service gets no address from that pool unless you add "${service.meta.namespace}" to spec.namespaces`;
   addNote(report, noteSubject, text);
   return {};
@@ -93,6 +93,7 @@ export function findRequestedPool<T extends PoolDraft>(
   return pool;
 }
 
-function allowsNamespace({ namespaces = [], namespaceSelector }: PoolDraft, namespace: string): boolean {
+/** A namespace selector counts as a match, because the namespace's labels are not known here. */
+function mayAllowNamespace({ namespaces = [], namespaceSelector }: PoolDraft, namespace: string): boolean {
   return namespaces.length === 0 || namespaceSelector !== undefined || namespaces.includes(namespace);
 }

@@ -47,7 +47,7 @@ export class AddressTable {
   #needsRebuild = false;
   #invalid: readonly string[] = [];
 
-  /** Rebuilt on first use after a change, so that an iteration with many messages builds it only once. */
+  /** Rebuilt on first use after a change, so that many changes in a row cause only one rebuild. */
   get index(): AddressIndex {
     if (this.#needsRebuild) this.#build();
     return this.#index;
