@@ -5,6 +5,7 @@
 import { expect, test } from "@jest/globals";
 import { renderMetrics } from "../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../../speaker/layer2/reasons.ts";
+import "../../speaker/host/metrics.ts";
 import "../../speaker/layer2/io/metrics.ts";
 import { readPage, rowsOf } from "../docs/tables.ts";
 import { alerts, queries } from "./monitoring.ts";
