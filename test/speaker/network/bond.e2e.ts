@@ -2,7 +2,9 @@
  * A node with a balance-alb bond sends ARP replies from another member's MAC. The test host may not support bonds, so
  * nftables rewrites the replies as the kernel would. Needs root.
  */
+
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
+import type { SegmentPlan } from "../../../speaker/layer2/detector/types.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 import type { AgentMessage } from "./agent.ts";
 import { setUpNetwork, tearDownNetwork, VIP4, VIP4_B } from "./harness.ts";
@@ -31,8 +33,8 @@ afterAll(async () => {
 /** The peer's verdicts within three seconds after the bond starts replying from the other MAC. */
 async function conclusions(bondMacs: readonly string[]): Promise<readonly string[]> {
   const node = { node: "a", mac: NODE_MAC, bondMacs, address4: "192.0.2.1", linkLocal: "" };
-  const plan = { ...node, targets: [VIP4, VIP4_B], watched: true, counts: true, doubted: false };
-  const segment = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", stations: [plan] };
+  const plan = { ...node, vips: [VIP4, VIP4_B], watched: true, countsForQuorum: true, reportedUsGone: false };
+  const segment: SegmentPlan = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", targets: [plan] };
   peer.send(JSON.stringify({ type: "watch", plan: { segments: [] } }));
   // If this plan arrived in the same loop iteration as the next, it would be skipped and the target would not be reset.
   await sleep(200);

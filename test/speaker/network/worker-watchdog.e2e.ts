@@ -36,7 +36,7 @@ test("logs and exits when the worker hangs, although the thread cannot be termin
   const { child, messages } = start(new URL("hung-worker.ts", HERE).href);
   expect(await once(child, "exit")).toEqual([1, null]);
   expect(messages().map(({ type }) => type)).toEqual(["ready", "failed"]);
-  expect(messages()[1]).toEqual({ type: "failed", message: expect.stringContaining("hangs"), fatal: true });
+  expect(messages()[1]).toEqual({ type: "failed", message: expect.stringContaining("is stuck"), fatal: true });
 });
 
 test("keeps running after the whole process was stopped for longer than the watchdog's limit", async () => {
