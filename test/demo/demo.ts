@@ -2,10 +2,12 @@
  * `make demo`: a Service gets an address, an outside client uses it, the announcing node is disconnected, and the
  * address fails over. All output comes from a real cluster, which keeps running afterwards.
  */
+
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { ownershipOf, readState } from "../lab/state.ts";
+import { runPodsOnOtherNodes } from "./pods.ts";
 
 const examples = `${sourceDir}../../examples`;
 const startedAt = performance.now();
@@ -37,14 +39,6 @@ async function lab(): Promise<Lab> {
     return running;
   }
   return startLab({ keep: true, say });
-}
-
-/** Runs the pods on other nodes, so that the demo shows the address moving and not a pod dying with its node. */
-async function runPodsOnOtherNodes(berth: Berth, node: string): Promise<void> {
-  await berth.kubectl("cordon", node);
-  const here = ["-l", "app=hello", "--field-selector", `spec.nodeName=${node}`];
-  await berth.kubectl("delete", "pod", ...here, "--wait=true", "--grace-period=1", "--timeout=60s");
-  await berth.rollout("hello");
 }
 
 async function failover(berth: Berth, address: string): Promise<void> {

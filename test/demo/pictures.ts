@@ -2,25 +2,23 @@
  * Redraws the pictures in docs/ from a real failover. Run `make demo` first, which leaves the lab and the Service
  * `hello` running, and then `npx node test/demo/pictures.ts`.
  */
+
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { root } from "../../scripts/image/names.ts";
 import { Chromium } from "../controller/view/chromium.ts";
 import { Berth, berthNamespace, target } from "../e2e/berth.ts";
 import { attach } from "../lab/lab.ts";
 import { Spawned } from "../lab/network/spawned.ts";
-import { sourceDir } from "../lab/paths.ts";
+import { runPodsOnOtherNodes } from "./pods.ts";
 import { drawTimeline, type Failover } from "./timeline.ts";
 
-const root = `${sourceDir}../..`;
 const lab = attach();
 const berth = new Berth(lab);
 
 async function recordFailover(address: string): Promise<Failover> {
   const from = await berth.holder(address);
-  // Without this, connections to the pods on that node would fail until Kubernetes notices that the node is gone.
-  await berth.kubectl("cordon", from);
-  await berth.kubectl("delete", "pod", "-l", "app=hello", "--field-selector", `spec.nodeName=${from}`);
-  await berth.rollout("hello");
+  await runPodsOnOtherNodes(berth, from);
   const capture = await lab.capture("c1", "arp");
   const client = lab.connect("c1", target(address));
   await client.untilOk(200);
