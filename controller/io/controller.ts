@@ -7,7 +7,7 @@
 
 import { virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -47,7 +47,6 @@ export interface ControllerDeps extends ClusterStateDeps {
   readonly namespace: string;
 }
 
-const DONE: Outcome = { type: "done" };
 /**
  * A status repair rewrites a Service's status after another program has overwritten it. It happens at most this often
  * per Service, to avoid a write storm.

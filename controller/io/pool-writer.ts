@@ -1,7 +1,7 @@
 /** Writes the status of each IPPool, at a limited rate, and updates the pool metrics. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
 import { API_VERSION, POOL_FINALIZER } from "../../lib/model/meta.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -19,8 +19,6 @@ export interface PoolWriterDeps {
   readonly clock: Clock;
   warn(warning: Warning): void;
 }
-
-const DONE: Outcome = { type: "done" };
 
 export class PoolWriter {
   readonly #deps: PoolWriterDeps;

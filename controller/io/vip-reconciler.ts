@@ -8,7 +8,7 @@
  *   cluster uses.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -30,7 +30,6 @@ import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
 const QUARANTINE_RECHECK_MS = 600_000;
 /** How often to check a VirtualIP that lists no Services although a Service's status still has the address. */
 const CLAIMED_RECHECK_MS = 60_000;
-const DONE: Outcome = { type: "done" };
 
 export interface VipReconcilerDeps {
   readonly api: KubeApi;

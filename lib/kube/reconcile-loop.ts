@@ -18,6 +18,8 @@ export type Outcome =
   /** Failed in a way that only a change to the object can fix. It is not retried until the key is added again. */
   | { readonly type: "terminal"; readonly error: BerthError };
 
+export const DONE: Outcome = { type: "done" };
+
 export interface LoopOptions {
   /** The queue's name in logs and metrics, such as "service" or "pool". */
   readonly name: string;

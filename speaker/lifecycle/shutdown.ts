@@ -14,16 +14,16 @@ import { assertNever } from "../../lib/runtime/errors.ts";
  * How long to wait for the heartbeat to report that it has passed the Lease on or marked it as leaving. After that,
  * addresses are handed over without the mark.
  */
-export const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
+const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
 /**
  * Once the next process is acting, this one keeps running for this long. Meanwhile both reply to ARP and NDP, with the
  * same MAC.
  */
-export const LEASE_TRANSFER_OVERLAP_MS = 1_000;
+const LEASE_TRANSFER_OVERLAP_MS = 1_000;
 /** If the Lease is not released within this time, it is left to expire. */
-export const LEASE_RELEASE_TIMEOUT_MS = 2_000;
+const LEASE_RELEASE_TIMEOUT_MS = 2_000;
 /** The speaker exits after this time regardless of what is left. The kubelet kills it after 30 s. */
-export const SHUTDOWN_TIMEOUT_MS = 10_000;
+const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 /** This process's relation to its node's Lease, which decides whether it may act for the node. */
 export type OwnLease =
