@@ -23,6 +23,7 @@ spec:
         - { name: ASN, type: integer, jsonPath: .spec.asn }
         - { name: ADDRESSES, type: string, jsonPath: .status.addresses }
         - { name: SESSIONS, type: string, jsonPath: .status.sessions, description: Established and total sessions }
+        - { name: BFD, type: string, priority: 1, jsonPath: .status.bfd, description: BFD sessions that are up }
         - { name: READY, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status' }
         - { name: MESSAGE, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message' }
         - { name: AGE, type: date, jsonPath: .metadata.creationTimestamp }
@@ -45,6 +46,13 @@ spec:
               type: object
               description: Defines the router, and which nodes open BGP sessions to it.
               required: [asn]
+              x-kubernetes-validations:
+                - rule: "!has(self.interface) || !has(self.addresses) || self.addresses.size() == 0"
+                  fieldPath: .interface
+                  message: "cannot be combined with addresses: remove one of them, or use sourceInterface"
+                - rule: "!has(self.interface) || !has(self.sourceInterface)"
+                  fieldPath: .sourceInterface
+                  message: "cannot be combined with interface, which is already the source: remove it"
               properties:
                 asn:
                   type: integer
@@ -90,6 +98,57 @@ spec:
                         messageExpression: >-
                           "'" + self + "' is a multicast, broadcast, loopback, unspecified or IPv6 link-local address:
                           use another address of the router, or omit addresses to peer with the default gateways"
+                interface:
+                  type: string
+                  description: >-
+                    For an unnumbered peer, instead of addresses: the node's interface to the router. The node finds the
+                    router's IPv6 link-local address there.
+                  minLength: 1
+                  maxLength: 15
+                  x-kubernetes-validations:
+                    - rule: "!self.matches('[/:%*?[:space:]]')"
+                      message: "must be an interface name such as eth1"
+                      messageExpression: "\"'\" + self + \"' is not an interface name such as eth1\""
+                sourceInterface:
+                  type: string
+                  description: >-
+                    Interface, such as lo, whose address is the source of the sessions and the next hop of the routes.
+                    Defaults to the interface that leads to the router.
+                  minLength: 1
+                  maxLength: 15
+                  x-kubernetes-validations:
+                    - rule: "!self.matches('[/:%*?[:space:]]')"
+                      message: "must be an interface name such as eth1"
+                      messageExpression: "\"'\" + self + \"' is not an interface name such as eth1\""
+                passwordSecret:
+                  type: string
+                  description: >-
+                    Name of a Secret in Berth's namespace whose key "password" is the TCP MD5 password. The speakers need
+                    permission to read it.
+                  maxLength: 253
+                  x-kubernetes-validations:
+                    - rule: "self.matches('^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$')"
+                      message: "must be the name of a Secret in Berth's namespace, not the password itself"
+                bfd:
+                  type: object
+                  description: >-
+                    If set, even to {}, the nodes run BFD with the router, which then detects a dead node after intervalMs
+                    times multiplier.
+                  properties:
+                    intervalMs:
+                      type: integer
+                      description: Time between BFD packets. A session uses the higher of this and the router's value.
+                      format: int32
+                      default: 300
+                      minimum: 50
+                      maximum: 60000
+                    multiplier:
+                      type: integer
+                      description: Number of consecutive packets that must be lost before the session is down.
+                      format: int32
+                      default: 3
+                      minimum: 2
+                      maximum: 255
                 port:
                   type: integer
                   description: TCP port on which the router accepts BGP sessions.
@@ -170,6 +229,10 @@ spec:
                   type: string
                   description: Number of established sessions and of all sessions, such as 2/3.
                   maxLength: 32
+                bfd:
+                  type: string
+                  description: Number of BFD sessions that are up and of all sessions, such as 2/3. Empty without spec.bfd.
+                  maxLength: 32
                 connectedNodes:
                   type: array
                   description: Nodes that have an established session and can announce addresses, sorted by name.
@@ -187,6 +250,11 @@ spec:
                         description: >-
                           0 for a healthy node, and higher for one that is unhealthy, excluded from load balancers or
                           drained. A node withdraws an address while a node with a lower rank can announce it.
+                      selectors:
+                        type: array
+                        description: Hashes of the node selectors in the IPPools' bgp.routes that match the node.
+                        x-kubernetes-list-type: atomic
+                        items: { type: string, maxLength: 16 }
                 downSessions:
                   type: array
                   description: The first 32 sessions that are not established, sorted by node.

@@ -388,6 +388,106 @@ spec:
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items: { type: string, minLength: 1, maxLength: 253 }
+                    routes:
+                      type: array
+                      description: >-
+                        The routes to announce for each address. Defaults to one host route from all nodes. If several entries
+                        give the same prefix, it gets all their communities and the highest of each other value.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          peers:
+                            type: array
+                            description: Names of the BGPPeers that get this route. Defaults to all of bgp.peers.
+                            minItems: 1
+                            maxItems: 64
+                            x-kubernetes-list-type: atomic
+                            items: { type: string, minLength: 1, maxLength: 253 }
+                          nodeSelector:
+                            type: object
+                            description: Selects the nodes that announce this route. Defaults to all nodes.
+                            x-kubernetes-map-type: atomic
+                            properties:
+                              matchLabels:
+                                type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
+                                maxProperties: 128
+                                additionalProperties: { type: string, maxLength: 63 }
+                              matchExpressions:
+                                type: array
+                                description: Label selector requirements. All of them must match.
+                                maxItems: 64
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: object
+                                  required: [key, operator]
+                                  properties:
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
+                                    values:
+                                      type: array
+                                      description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
+                                      maxItems: 256
+                                      x-kubernetes-list-type: atomic
+                                      items: { type: string, maxLength: 63 }
+                                  x-kubernetes-validations:
+                                    - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
+                          prefixLength:
+                            type: object
+                            description: >-
+                              Announces an aggregate of this length instead of a host route, except for Services with
+                              externalTrafficPolicy Local. The pool must consist of whole prefixes of this length.
+                            properties:
+                              ipv4: { type: integer, format: int32, minimum: 1, maximum: 32, description: Defaults to 32. }
+                              ipv6: { type: integer, format: int32, minimum: 1, maximum: 128, description: Defaults to 128. }
+                          communities:
+                            type: array
+                            description: >-
+                              Standard (64512:100), large (64512:1:2) or well-known communities (no-export, no-advertise,
+                              no-export-subconfed, no-peer, blackhole, graceful-shutdown).
+                            maxItems: 16
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              maxLength: 64
+                              x-kubernetes-validations:
+                                - rule: >-
+                                    self.trim().lowerAscii().replace('_', '-') in ['no-export', 'no-advertise', 'no-export-subconfed',
+                                    'local-as', 'no-peer', 'blackhole', 'graceful-shutdown']
+                                    || self.trim().matches('^([0-5]?[0-9]{1,4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]):([0-5]?[0-9]{1,4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                                    || self.trim().matches('^(large:)?[0-9]{1,10}:[0-9]{1,10}:[0-9]{1,10}$')
+                                  message: "must be a community such as 64512:100, 64512:1:2 or no-export"
+                                  messageExpression: >-
+                                    "'" + self + "' is not a community: use two numbers up to 65535 (64512:100), three numbers
+                                    (64512:1:2), or a name such as no-export"
+                          localPreference:
+                            type: integer
+                            description: LOCAL_PREF, which is sent only on iBGP sessions. Defaults to 100.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          med:
+                            type: integer
+                            description: MULTI_EXIT_DISC. Routers prefer the route with the lowest value.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          prepend:
+                            type: integer
+                            description: Additional copies of localASN in the AS path, on eBGP sessions. Routers prefer shorter paths.
+                            format: int32
+                            minimum: 0
+                            maximum: 32
             status:
               type: object
               description: >-

@@ -37,6 +37,7 @@ spec:
         - { name: ASN, type: integer, jsonPath: .spec.asn }
         - { name: ADDRESSES, type: string, jsonPath: .status.addresses }
         - { name: SESSIONS, type: string, jsonPath: .status.sessions, description: Established and total sessions }
+        - { name: BFD, type: string, priority: 1, jsonPath: .status.bfd, description: BFD sessions that are up }
         - { name: READY, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status' }
         - { name: MESSAGE, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message' }
         - { name: AGE, type: date, jsonPath: .metadata.creationTimestamp }
@@ -59,6 +60,13 @@ spec:
               type: object
               description: Defines the router, and which nodes open BGP sessions to it.
               required: [asn]
+              x-kubernetes-validations:
+                - rule: "!has(self.interface) || !has(self.addresses) || self.addresses.size() == 0"
+                  fieldPath: .interface
+                  message: "cannot be combined with addresses: remove one of them, or use sourceInterface"
+                - rule: "!has(self.interface) || !has(self.sourceInterface)"
+                  fieldPath: .sourceInterface
+                  message: "cannot be combined with interface, which is already the source: remove it"
               properties:
                 asn:
                   type: integer
@@ -104,6 +112,57 @@ spec:
                         messageExpression: >-
                           "'" + self + "' is a multicast, broadcast, loopback, unspecified or IPv6 link-local address:
                           use another address of the router, or omit addresses to peer with the default gateways"
+                interface:
+                  type: string
+                  description: >-
+                    For an unnumbered peer, instead of addresses: the node's interface to the router. The node finds the
+                    router's IPv6 link-local address there.
+                  minLength: 1
+                  maxLength: 15
+                  x-kubernetes-validations:
+                    - rule: "!self.matches('[/:%*?[:space:]]')"
+                      message: "must be an interface name such as eth1"
+                      messageExpression: "\"'\" + self + \"' is not an interface name such as eth1\""
+                sourceInterface:
+                  type: string
+                  description: >-
+                    Interface, such as lo, whose address is the source of the sessions and the next hop of the routes.
+                    Defaults to the interface that leads to the router.
+                  minLength: 1
+                  maxLength: 15
+                  x-kubernetes-validations:
+                    - rule: "!self.matches('[/:%*?[:space:]]')"
+                      message: "must be an interface name such as eth1"
+                      messageExpression: "\"'\" + self + \"' is not an interface name such as eth1\""
+                passwordSecret:
+                  type: string
+                  description: >-
+                    Name of a Secret in Berth's namespace whose key "password" is the TCP MD5 password. The speakers need
+                    permission to read it.
+                  maxLength: 253
+                  x-kubernetes-validations:
+                    - rule: "self.matches('^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$')"
+                      message: "must be the name of a Secret in Berth's namespace, not the password itself"
+                bfd:
+                  type: object
+                  description: >-
+                    If set, even to {}, the nodes run BFD with the router, which then detects a dead node after intervalMs
+                    times multiplier.
+                  properties:
+                    intervalMs:
+                      type: integer
+                      description: Time between BFD packets. A session uses the higher of this and the router's value.
+                      format: int32
+                      default: 300
+                      minimum: 50
+                      maximum: 60000
+                    multiplier:
+                      type: integer
+                      description: Number of consecutive packets that must be lost before the session is down.
+                      format: int32
+                      default: 3
+                      minimum: 2
+                      maximum: 255
                 port:
                   type: integer
                   description: TCP port on which the router accepts BGP sessions.
@@ -184,6 +243,10 @@ spec:
                   type: string
                   description: Number of established sessions and of all sessions, such as 2/3.
                   maxLength: 32
+                bfd:
+                  type: string
+                  description: Number of BFD sessions that are up and of all sessions, such as 2/3. Empty without spec.bfd.
+                  maxLength: 32
                 connectedNodes:
                   type: array
                   description: Nodes that have an established session and can announce addresses, sorted by name.
@@ -201,6 +264,11 @@ spec:
                         description: >-
                           0 for a healthy node, and higher for one that is unhealthy, excluded from load balancers or
                           drained. A node withdraws an address while a node with a lower rank can announce it.
+                      selectors:
+                        type: array
+                        description: Hashes of the node selectors in the IPPools' bgp.routes that match the node.
+                        x-kubernetes-list-type: atomic
+                        items: { type: string, maxLength: 16 }
                 downSessions:
                   type: array
                   description: The first 32 sessions that are not established, sorted by node.
@@ -651,6 +719,106 @@ spec:
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items: { type: string, minLength: 1, maxLength: 253 }
+                    routes:
+                      type: array
+                      description: >-
+                        The routes to announce for each address. Defaults to one host route from all nodes. If several entries
+                        give the same prefix, it gets all their communities and the highest of each other value.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          peers:
+                            type: array
+                            description: Names of the BGPPeers that get this route. Defaults to all of bgp.peers.
+                            minItems: 1
+                            maxItems: 64
+                            x-kubernetes-list-type: atomic
+                            items: { type: string, minLength: 1, maxLength: 253 }
+                          nodeSelector:
+                            type: object
+                            description: Selects the nodes that announce this route. Defaults to all nodes.
+                            x-kubernetes-map-type: atomic
+                            properties:
+                              matchLabels:
+                                type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
+                                maxProperties: 128
+                                additionalProperties: { type: string, maxLength: 63 }
+                              matchExpressions:
+                                type: array
+                                description: Label selector requirements. All of them must match.
+                                maxItems: 64
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: object
+                                  required: [key, operator]
+                                  properties:
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
+                                    values:
+                                      type: array
+                                      description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
+                                      maxItems: 256
+                                      x-kubernetes-list-type: atomic
+                                      items: { type: string, maxLength: 63 }
+                                  x-kubernetes-validations:
+                                    - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
+                          prefixLength:
+                            type: object
+                            description: >-
+                              Announces an aggregate of this length instead of a host route, except for Services with
+                              externalTrafficPolicy Local. The pool must consist of whole prefixes of this length.
+                            properties:
+                              ipv4: { type: integer, format: int32, minimum: 1, maximum: 32, description: Defaults to 32. }
+                              ipv6: { type: integer, format: int32, minimum: 1, maximum: 128, description: Defaults to 128. }
+                          communities:
+                            type: array
+                            description: >-
+                              Standard (64512:100), large (64512:1:2) or well-known communities (no-export, no-advertise,
+                              no-export-subconfed, no-peer, blackhole, graceful-shutdown).
+                            maxItems: 16
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              maxLength: 64
+                              x-kubernetes-validations:
+                                - rule: >-
+                                    self.trim().lowerAscii().replace('_', '-') in ['no-export', 'no-advertise', 'no-export-subconfed',
+                                    'local-as', 'no-peer', 'blackhole', 'graceful-shutdown']
+                                    || self.trim().matches('^([0-5]?[0-9]{1,4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]):([0-5]?[0-9]{1,4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
+                                    || self.trim().matches('^(large:)?[0-9]{1,10}:[0-9]{1,10}:[0-9]{1,10}$')
+                                  message: "must be a community such as 64512:100, 64512:1:2 or no-export"
+                                  messageExpression: >-
+                                    "'" + self + "' is not a community: use two numbers up to 65535 (64512:100), three numbers
+                                    (64512:1:2), or a name such as no-export"
+                          localPreference:
+                            type: integer
+                            description: LOCAL_PREF, which is sent only on iBGP sessions. Defaults to 100.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          med:
+                            type: integer
+                            description: MULTI_EXIT_DISC. Routers prefer the route with the lowest value.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          prepend:
+                            type: integer
+                            description: Additional copies of localASN in the AS path, on eBGP sessions. Routers prefer shorter paths.
+                            format: int32
+                            minimum: 0
+                            maximum: 32
             status:
               type: object
               description: >-
@@ -1062,6 +1230,96 @@ spec:
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items: { type: string, minLength: 1, maxLength: 253 }
+                    routes:
+                      type: array
+                      description: >-
+                        The routes to announce for each address. Defaults to one host route from all nodes. If several entries
+                        give the same prefix, it gets all their communities and the highest of each other value.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          peers:
+                            type: array
+                            description: Names of the BGPPeers that get this route. Defaults to all of bgp.peers.
+                            minItems: 1
+                            maxItems: 64
+                            x-kubernetes-list-type: atomic
+                            items: { type: string, minLength: 1, maxLength: 253 }
+                          nodeSelector:
+                            type: object
+                            description: Selects the nodes that announce this route. Defaults to all nodes.
+                            x-kubernetes-map-type: atomic
+                            properties:
+                              matchLabels:
+                                type: object
+                                description: Labels that an object must have. All of matchLabels and matchExpressions must match.
+                                maxProperties: 128
+                                additionalProperties: { type: string, maxLength: 63 }
+                              matchExpressions:
+                                type: array
+                                description: Label selector requirements. All of them must match.
+                                maxItems: 64
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: object
+                                  required: [key, operator]
+                                  properties:
+                                    key:
+                                      type: string
+                                      description: Label key that the requirement applies to.
+                                      minLength: 1
+                                      maxLength: 317
+                                    operator:
+                                      type: string
+                                      description: Relationship of the key to the values. One of In, NotIn, Exists or DoesNotExist.
+                                      enum: [In, NotIn, Exists, DoesNotExist]
+                                    values:
+                                      type: array
+                                      description: Label values. Must be non-empty for In and NotIn, and empty for Exists and DoesNotExist.
+                                      maxItems: 256
+                                      x-kubernetes-list-type: atomic
+                                      items: { type: string, maxLength: 63 }
+                                  x-kubernetes-validations:
+                                    - rule: "self.operator in ['In', 'NotIn'] == (has(self.values) && self.values.size() > 0)"
+                                      message: values must be non-empty for In and NotIn, and empty for Exists and DoesNotExist
+                          prefixLength:
+                            type: object
+                            description: >-
+                              Announces an aggregate of this length instead of a host route, except for Services with
+                              externalTrafficPolicy Local. The pool must consist of whole prefixes of this length.
+                            properties:
+                              ipv4: { type: integer, format: int32, minimum: 1, maximum: 32, description: Defaults to 32. }
+                              ipv6: { type: integer, format: int32, minimum: 1, maximum: 128, description: Defaults to 128. }
+                          communities:
+                            type: array
+                            description: >-
+                              Standard (64512:100), large (64512:1:2) or well-known communities (no-export, no-advertise,
+                              no-export-subconfed, no-peer, blackhole, graceful-shutdown).
+                            maxItems: 16
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              maxLength: 64
+                          localPreference:
+                            type: integer
+                            description: LOCAL_PREF, which is sent only on iBGP sessions. Defaults to 100.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          med:
+                            type: integer
+                            description: MULTI_EXIT_DISC. Routers prefer the route with the lowest value.
+                            format: int64
+                            minimum: 0
+                            maximum: 4294967295
+                          prepend:
+                            type: integer
+                            description: Additional copies of localASN in the AS path, on eBGP sessions. Routers prefer shorter paths.
+                            format: int32
+                            minimum: 0
+                            maximum: 32
             status:
               type: object
               description: >-

@@ -30,6 +30,8 @@ export interface PeerWithStatus extends BGPPeer {
     readonly addresses: string;
     /** Established and total, as in "2/3". */
     readonly sessions: string;
+    /** The same for BFD; "" if the BGPPeer does not use it. */
+    readonly bfd: string;
     readonly downSessions: readonly NodeSession[];
   };
 }
@@ -45,6 +47,7 @@ export function parsePeerWithStatus(raw: Json): PeerWithStatus | undefined {
         observedGeneration: asInteger(status["observedGeneration"]) ?? -1,
         addresses: text(status["addresses"]),
         sessions: text(status["sessions"]),
+        bfd: text(status["bfd"]),
         downSessions: items(status["downSessions"])
           .map(fields)
           .map(({ node, address, reason, message }) => ({
@@ -79,16 +82,19 @@ export function planPeerStatus(
   const sessions = trusted.flatMap(({ node, report }) =>
     (report?.sessions ?? [])
       .filter((session) => session.peer === peer.meta.name)
-      .map((session) => ({ ...session, node, rank: report?.rank })),
+      .map((session) => ({ ...session, node, rank: report?.rank, selectors: report?.selectors })),
   );
   const established = sessions.filter(({ isEstablished }) => isEstablished);
   const down = sessions.filter(({ isEstablished }) => !isEstablished);
-  const ranks = new Map(established.map(({ node, rank }) => [node, rank]));
-  const connectedNodes = [...ranks].flatMap(([name, rank]) => (rank === undefined ? [] : [{ name, rank }]));
+  const connectedNodes = [...new Map(established.map((session) => [session.node, session])).values()].flatMap(
+    ({ node: name, rank, selectors }) => (rank === undefined ? [] : [{ name, rank, ...(selectors && { selectors }) }]),
+  );
   const status = {
     observedGeneration: peer.meta.generation,
-    addresses: peer.addresses.join() || "default gateway",
+    addresses:
+      peer.addresses.join() || (peer.interfaceName ? `unnumbered on ${peer.interfaceName}` : "default gateway"),
     sessions: `${established.length}/${sessions.length}`,
+    bfd: peer.bfd === undefined ? "" : `${sessions.filter(({ isBfdUp }) => isBfdUp).length}/${sessions.length}`,
     downSessions: down.slice(0, DOWN_SESSIONS_MAX).map(({ node, address, reason, message }) => ({
       node,
       address: truncateToBytes(address, FIELD_MAX_BYTES),

@@ -1,4 +1,6 @@
 /** The interface of the BGP engine: sessions and routes in, state out. The engine knows nothing about Kubernetes. */
+import type { RouteAttributes } from "../../lib/model/bgp/attributes.ts";
+import type { BfdTimers } from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
 
 /** A change to any of these fields resets the session. */
@@ -13,16 +15,24 @@ export interface SessionConfig {
   readonly holdSeconds: number;
   /** 0 disables graceful restart. */
   readonly restartSeconds: number;
+  /** The TCP MD5 password (RFC 2385). Never log it. */
+  readonly password?: string | undefined;
+  /** The interface whose address is the source of the connection. */
+  readonly sourceInterface?: string | undefined;
 }
+
+/** By prefix in canonical form, such as "10.0.0.0/24". A host route has no length: "10.0.0.1". */
+export type Routes = ReadonlyMap<string, RouteAttributes>;
 
 export interface DesiredSession {
   readonly config: SessionConfig;
-  /** The addresses to announce as host routes, in canonical form. */
-  readonly routes: ReadonlySet<string>;
+  readonly routes: Routes;
+  /** A change does not reset the session. */
+  readonly bfd?: BfdTimers | undefined;
 }
 
 export interface SessionStatus extends SessionReport {
-  /** The addresses that have been sent to the router and not withdrawn. Empty unless the session is established. */
+  /** The prefixes that have been sent to the router and not withdrawn. Empty unless the session is established. */
   readonly announced: ReadonlySet<string>;
 }
 

@@ -22,6 +22,8 @@ export interface SessionReport {
   readonly reason: string;
   /** The same as a sentence with a remedy. While the session is established, "" or a warning. */
   readonly message: string;
+  /** Absent unless the BGPPeer has `bfd`. */
+  readonly isBfdUp?: boolean | undefined;
 }
 
 export interface BgpReport {
@@ -32,8 +34,16 @@ export interface BgpReport {
    * withdraws an address while a node with a lower rank can announce it. Undefined if the node never announces.
    */
   readonly rank: number | undefined;
+  /**
+   * A hash of each node selector in `bgp.routes` that matches this node; absent if there is none. Other nodes
+   * use it to tell whether this one can replace them.
+   */
+  readonly selectors?: readonly string[] | undefined;
   readonly sessions: readonly SessionReport[];
-  /** The addresses that the node has announced on at least one session and not withdrawn. */
+  /**
+   * The addresses that the node has announced on at least one session and not withdrawn. An aggregate counts only for
+   * the addresses on whose behalf it is announced.
+   */
   readonly announced: readonly IpRange[];
 }
 
@@ -55,6 +65,7 @@ export function parseBgpReport(text: string | undefined, instance: string): BgpR
   return {
     instance,
     rank: asInteger(report["rank"]),
+    selectors: report["selectors"] ? texts(report["selectors"]) : undefined,
     sessions: items(report["sessions"])
       .map(fields)
       .map((session) => ({
@@ -63,6 +74,7 @@ export function parseBgpReport(text: string | undefined, instance: string): BgpR
         isEstablished: asBoolean(session["isEstablished"]) === true,
         reason: asText(session["reason"]) ?? "",
         message: asText(session["message"]) ?? "",
+        isBfdUp: asBoolean(session["isBfdUp"]),
       })),
     announced: texts(report["announced"]).flatMap((item) => {
       const range = parseRange(item.includes("-") ? item : `${item}-${item}`);

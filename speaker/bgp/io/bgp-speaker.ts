@@ -21,7 +21,7 @@ import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
-import { type OwnNode, rankOf, selectRoutes } from "../routes.ts";
+import { type OwnNode, planRoutes, type RoutePlan, rankOf } from "../routes.ts";
 import { planSessions } from "../sessions.ts";
 
 export interface BgpSpeakerOptions {
@@ -49,6 +49,7 @@ export class BgpSpeaker {
   #gateways: readonly string[] = [];
   #sessions: readonly SessionStatus[] = [];
   #impossibleSessions: readonly SessionReport[] = [];
+  #plan: Omit<RoutePlan, "routes"> = { aggregates: new Map(), selectors: undefined };
   #report = "";
   #isSynced = false;
   #holdsLease = false;
@@ -163,9 +164,13 @@ export class BgpSpeaker {
       node.info?.labels ?? {},
       this.#gateways,
     );
-    const routes = selectRoutes({ node, peers, vips: this.#vips.values(), endpoints: this.#endpoints });
+    const { routes, ...plan } = planRoutes({ node, peers, vips: [...this.#vips.values()], endpoints: this.#endpoints });
+    this.#plan = plan;
     this.#impossibleSessions = impossible;
-    this.#engine.configure(configs.map((config) => ({ config, routes: routes.get(config.peer) ?? new Set() })));
+    const bfdOf = (name: string) => peers.find(({ meta }) => meta.name === name)?.bfd;
+    this.#engine.configure(
+      configs.map((config) => ({ config, routes: routes.get(config.peer) ?? new Map(), bfd: bfdOf(config.peer) })),
+    );
     this.#publishReport();
   }
 
@@ -175,11 +180,14 @@ export class BgpSpeaker {
   }
 
   #publishReport(): void {
-    const addresses = new Set(this.#sessions.flatMap(({ announced }) => [...announced]));
-    const ips = [...addresses].map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : []));
+    const { aggregates, selectors } = this.#plan;
+    const prefixes = new Set(this.#sessions.flatMap(({ announced }) => [...announced]));
+    const addresses = [...prefixes].flatMap((prefix) => [...(aggregates.get(prefix) ?? [prefix])]);
+    const ips = addresses.map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : []));
     const report = serializeBgpReport({
       instance: this.#options.instance,
       rank: rankOf(this.#node),
+      selectors,
       sessions: [...this.#sessions.map(({ announced: _, ...session }) => session), ...this.#impossibleSessions],
       announced: toRanges(ips),
     });

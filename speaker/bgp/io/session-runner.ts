@@ -3,7 +3,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
-import type { SessionConfig, SessionStatus } from "../engine.ts";
+import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
 import { type InterfaceAddress, selectLocalAddresses } from "../protocol/local-addresses.ts";
 import { encodeMessage, type Message } from "../protocol/messages.ts";
 import {
@@ -36,6 +36,7 @@ export class SessionRunner {
   #status: SessionStatus;
   #addresses: readonly InterfaceAddress[] = [];
   #connection: TcpConnection | undefined;
+  #localAddress = "";
   #closed: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -53,8 +54,17 @@ export class SessionRunner {
     return this.#status;
   }
 
-  setRoutes(routes: ReadonlySet<string>): void {
+  /** The source address of the latest connection, with a zone if it is link-local; "" before the first. */
+  get localAddress(): string {
+    return this.#localAddress;
+  }
+
+  setRoutes(routes: Routes): void {
     this.#step({ type: "routes", routes });
+  }
+
+  onBfdDown(): void {
+    this.#step({ type: "bfd-down" });
   }
 
   /** Resolves when the connection is closed. */
@@ -122,7 +132,8 @@ export class SessionRunner {
     } catch (error) {
       this.#options.log.warn({ ...this.#labels, error }, "cannot read the node's addresses for BGP next hops");
     }
-    const local = selectLocalAddresses(this.#options.node, this.#connection?.localAddress ?? "", this.#addresses);
+    this.#localAddress = this.#connection?.localAddress || this.#localAddress;
+    const local = selectLocalAddresses(this.#options.node, this.#localAddress, this.#addresses);
     this.#step({ type: "addresses", local });
   }
 

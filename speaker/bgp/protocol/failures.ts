@@ -13,6 +13,7 @@ export const SESSION_DOWN_REASONS = [
   "WrongASN",
   "Notification",
   "HoldTimerExpired",
+  "BFDDown",
   "ProtocolError",
 ] as const;
 
@@ -34,6 +35,11 @@ export const CLOSED_BY_ROUTER: Failure = {
 export const HOLD_TIMER_EXPIRED: Failure = {
   reason: "HoldTimerExpired",
   message: "the router sent no BGP message in time; check the router and the network path to it",
+};
+
+export const BFD_DOWN: Failure = {
+  reason: "BFDDown",
+  message: "the BFD session failed; check the router and the network path to it, or raise spec.bfd.intervalMs",
 };
 
 /**
@@ -93,6 +99,7 @@ const NAMES: Readonly<Record<string, string>> = {
   "6/6": "configuration change",
   "6/7": "connection collision",
   "6/8": "out of resources",
+  "6/10": "BFD down",
 };
 
 const REMEDIES: Readonly<Record<string, string>> = {

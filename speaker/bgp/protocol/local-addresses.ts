@@ -1,5 +1,6 @@
 /** Chooses a session's next hops and router ID from the node's addresses. */
 import { checkUsable, type Family, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
+import { hashText } from "../hash.ts";
 
 export interface InterfaceAddress {
   readonly interfaceName: string;
@@ -45,9 +46,7 @@ export function selectLocalAddresses(
   };
 }
 
-/** FNV-1a, mapped into 1.0.0.0 to 126.255.255.255 because older routers accept only a unicast address as an ID. */
+/** In 1.0.0.0 to 126.255.255.255, because older routers accept only a unicast address as an ID. */
 function hashToRouterId(node: string): number {
-  let hash = 0x811c9dc5;
-  for (const byte of new TextEncoder().encode(node)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
-  return 2 ** 24 + (hash % (126 * 2 ** 24));
+  return 2 ** 24 + (hashText(node) % (126 * 2 ** 24));
 }

@@ -1,8 +1,11 @@
 /**
- * The routes that one established session has sent and has yet to send. It queues addresses and not messages, so its size
+ * The routes that one established session has sent and has yet to send. It queues prefixes and not messages, so its size
  * is bounded by the routes however slowly the router reads.
  */
-import { type Family, type Ip, parseIp } from "../../../lib/address/ip.ts";
+import type { Family } from "../../../lib/address/ip.ts";
+import { type Cidr, parseCidr } from "../../../lib/address/range.ts";
+import type { RouteAttributes } from "../../../lib/model/bgp/attributes.ts";
+import type { Routes } from "../engine.ts";
 import type { LocalAddresses } from "./local-addresses.ts";
 import { FAMILIES, type Message } from "./messages.ts";
 import { createAnnouncements, createEndOfRib, createWithdrawals, type Path } from "./updates.ts";
@@ -12,17 +15,23 @@ const ROUTES_PER_BATCH = 1_000;
 
 type NextHops = LocalAddresses["nextHops"];
 
-const familyOf = (address: string): Family => (address.includes(":") ? 6 : 4);
+const familyOf = (prefix: string): Family => (prefix.includes(":") ? 6 : 4);
+
+function toCidrs(prefixes: readonly string[]): Cidr[] {
+  return prefixes
+    .map((prefix) => parseCidr(prefix.includes("/") ? prefix : `${prefix}/${familyOf(prefix) === 4 ? 32 : 128}`))
+    .flatMap((cidr) => (cidr.ok ? [cidr.value] : []));
+}
 
 export class RouteTable {
   readonly #path: Omit<Path, "nextHop">;
   /** The families that the router offers. */
   readonly #families: readonly Family[];
   #nextHops: NextHops;
-  #routes: ReadonlySet<string> = new Set();
-  readonly #announced = new Set<string>();
+  #routes: Routes = new Map();
+  readonly #announced = new Map<string, RouteAttributes>();
   #snapshot: ReadonlySet<string> | undefined;
-  /** The addresses to announce or withdraw, oldest first. */
+  /** The prefixes to announce or withdraw, oldest first. */
   readonly #pending = new Set<string>();
   #isEndOfRibSent = false;
   #warning = "";
@@ -35,7 +44,7 @@ export class RouteTable {
 
   /** A copy, which keeps its identity until the routes change. */
   get announced(): ReadonlySet<string> {
-    this.#snapshot ??= new Set(this.#announced);
+    this.#snapshot ??= new Set(this.#announced.keys());
     return this.#snapshot;
   }
 
@@ -44,15 +53,17 @@ export class RouteTable {
     return this.#warning;
   }
 
-  setRoutes(routes: ReadonlySet<string>): void {
+  setRoutes(routes: Routes): void {
     this.#routes = routes;
-    for (const address of this.#pending) if (!this.#announced.has(address)) this.#pending.delete(address);
-    for (const address of this.#announced) if (!this.#isWanted(address)) this.#pending.add(address);
+    for (const prefix of this.#pending) if (!this.#announced.has(prefix)) this.#pending.delete(prefix);
     const blocked = new Set<Family>();
-    for (const address of routes) {
-      if (!this.#isWanted(address)) blocked.add(familyOf(address));
-      else if (!this.#announced.has(address)) this.#pending.add(address);
+    for (const [prefix, attributes] of routes) {
+      const sent = this.#announced.get(prefix);
+      if (!this.#wanted(prefix)) blocked.add(familyOf(prefix));
+      else if (sent !== attributes && JSON.stringify(sent) !== JSON.stringify(attributes)) this.#pending.add(prefix);
     }
+    // Withdrawals come last, so that an address stays reachable while an aggregate replaces its host route.
+    for (const prefix of this.#announced.keys()) if (!this.#wanted(prefix)) this.#pending.add(prefix);
     const warnings = FAMILIES.filter((family) => blocked.has(family)).map((family) => this.#explain(family));
     this.#warning = warnings.join("; ");
   }
@@ -66,35 +77,41 @@ export class RouteTable {
   }
 
   resendAll(): void {
-    for (const address of this.#announced) this.#pending.add(address);
+    for (const prefix of this.#announced.keys()) this.#pending.add(prefix);
   }
 
   /** The next UPDATEs to send, if any. End-of-RIB follows the last of the initial routes. */
   takeUpdates(): Message[] {
-    const additions: Record<Family, Ip[]> = { 4: [], 6: [] };
-    const removals: Record<Family, Ip[]> = { 4: [], 6: [] };
-    for (const address of this.#pending.values().take(ROUTES_PER_BATCH)) {
-      this.#pending.delete(address);
-      const ip = parseIp(address);
-      if (!ip.ok) continue;
-      const isWanted = this.#isWanted(address);
-      (isWanted ? additions : removals)[ip.value.family].push(ip.value);
-      if (isWanted !== this.#announced.has(address)) this.#snapshot = undefined;
-      if (isWanted) this.#announced.add(address);
-      else this.#announced.delete(address);
+    const batch = [...this.#pending.values().take(ROUTES_PER_BATCH)];
+    for (const prefix of batch) {
+      const attributes = this.#wanted(prefix);
+      this.#pending.delete(prefix);
+      if ((attributes !== undefined) !== this.#announced.has(prefix)) this.#snapshot = undefined;
+      if (attributes === undefined) this.#announced.delete(prefix);
+      else this.#announced.set(prefix, attributes);
     }
-    const updates = this.#families.flatMap((family) => [
-      ...createWithdrawals(family, removals[family]),
-      ...createAnnouncements(family, additions[family], { ...this.#path, nextHop: this.#nextHops[family] }),
-    ]);
+    const updates = [...Map.groupBy(batch, familyOf)].flatMap(([family, prefixes]) => this.#encode(family, prefixes));
     if (this.#isEndOfRibSent || this.#pending.size > 0) return updates;
     this.#isEndOfRibSent = true;
     return [...updates, ...this.#families.map(createEndOfRib)];
   }
 
-  #isWanted(address: string): boolean {
-    const family = familyOf(address);
-    return this.#routes.has(address) && this.#families.includes(family) && this.#nextHops[family].length > 0;
+  /** One UPDATE can carry only prefixes that have the same attributes. */
+  #encode(family: Family, prefixes: readonly string[]): Message[] {
+    const withdrawn = prefixes.filter((prefix) => !this.#announced.has(prefix));
+    const announced = prefixes.filter((prefix) => this.#announced.has(prefix));
+    const groups = Map.groupBy(announced, (prefix) => JSON.stringify(this.#announced.get(prefix)));
+    const announcements = [...groups.values()].flatMap((group) => {
+      const path = { ...this.#announced.get(group[0] ?? ""), ...this.#path, nextHop: this.#nextHops[family] };
+      return createAnnouncements(family, toCidrs(group), path);
+    });
+    return [...announcements, ...createWithdrawals(family, toCidrs(withdrawn))];
+  }
+
+  /** The attributes with which the prefix should be announced; undefined if it should not or cannot be. */
+  #wanted(prefix: string): RouteAttributes | undefined {
+    const family = familyOf(prefix);
+    return this.#families.includes(family) && this.#nextHops[family].length > 0 ? this.#routes.get(prefix) : undefined;
   }
 
   #explain(family: Family): string {

@@ -3,8 +3,9 @@
  * changes the state in place, because copying the route table would make every message cost as much as all routes.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
-import type { SessionConfig, SessionStatus } from "../engine.ts";
+import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
 import {
+  BFD_DOWN,
   CLOSED_BY_ROUTER,
   CONNECTING,
   type Failure,
@@ -51,13 +52,15 @@ const NO_ROUTES: ReadonlySet<string> = new Set();
  * new session at once.
  */
 const CEASE_SUBCODES = { shutdown: 2, removed: 3, reconfigured: 6 } as const;
+/** RFC 9384. */
+const CEASE_BFD_DOWN = 10;
 const SHUTDOWN_TEXT = new TextEncoder().encode("the Berth speaker is stopping");
 
 /** "restart" closes without a NOTIFICATION, which makes the router keep the routes (RFC 4724). */
 export type StopCause = keyof typeof CEASE_SUBCODES | "restart";
 
 export type SessionInput =
-  | { readonly type: "routes"; readonly routes: ReadonlySet<string> }
+  | { readonly type: "routes"; readonly routes: Routes }
   /** The connection is open. Also the response to "read-addresses". */
   | { readonly type: "addresses"; readonly local: LocalAddresses }
   /** The bytes need to stay valid only during the step. */
@@ -65,6 +68,8 @@ export type SessionInput =
   /** The kernel has accepted the messages of the last "send". */
   | { readonly type: "written" }
   | { readonly type: "closed"; readonly errorCode: string | undefined }
+  /** The BFD session with the router was up and has failed. */
+  | { readonly type: "bfd-down" }
   | { readonly type: "tick" }
   | { readonly type: "stop"; readonly cause: StopCause };
 
@@ -94,7 +99,7 @@ interface Connection {
 
 export interface SessionState {
   readonly config: SessionConfig;
-  routes: ReadonlySet<string>;
+  routes: Routes;
   /** The Restart State bit of RFC 4724, which tells the router not to wait for this node's End-of-RIB. */
   hasRestarted: boolean;
   phase: "idle" | "connecting" | Connection;
@@ -115,7 +120,7 @@ interface Step {
 export function createSession(config: SessionConfig, connectAt: number, hasRestarted: boolean): SessionState {
   return {
     config,
-    routes: NO_ROUTES,
+    routes: new Map(),
     hasRestarted,
     phase: "idle",
     deadline: connectAt,
@@ -170,6 +175,9 @@ function applyInput(step: Step, input: SessionInput): void {
       break;
     case "closed":
       if (state.phase !== "idle") retry(step, socketFailure(state.config, input.errorCode));
+      break;
+    case "bfd-down":
+      if (connection !== undefined) retry(step, BFD_DOWN, { code: 6, subcode: CEASE_BFD_DOWN });
       break;
     case "tick":
       runTimers(step, connection);

@@ -1,5 +1,7 @@
-/** UPDATE messages for host routes (RFC 4271 section 4.3). IPv6 uses the multiprotocol attributes of RFC 4760. */
+/** UPDATE messages (RFC 4271 section 4.3). Routes with an IPv6 next hop use the multiprotocol attributes of RFC 4760. */
 import { type Family, type Ip, ipToBytes } from "../../../lib/address/ip.ts";
+import type { Cidr } from "../../../lib/address/range.ts";
+import { parseCommunity, type RouteAttributes } from "../../../lib/model/bgp/attributes.ts";
 import { read16 } from "../../sockets/bytes.ts";
 import {
   AFI,
@@ -21,17 +23,23 @@ const ATTRIBUTES = {
   origin: [TRANSITIVE, 1],
   asPath: [TRANSITIVE, 2],
   nextHop: [TRANSITIVE, 3],
+  med: [OPTIONAL, 4],
   localPref: [TRANSITIVE, 5],
+  communities: [OPTIONAL | TRANSITIVE, 8],
   mpReach: [OPTIONAL, 14],
   mpUnreach: [OPTIONAL, 15],
   as4Path: [OPTIONAL | TRANSITIVE, 17],
+  largeCommunities: [OPTIONAL | TRANSITIVE, 32],
 } as const;
 const ORIGIN_IGP = 0;
 const AS_SEQUENCE = 2;
-const LOCAL_PREF = 100;
-const IPV6_UNICAST = [...uint16(AFI[6]), SAFI_UNICAST];
+const DEFAULT_LOCAL_PREF = 100;
+/** As many as the CRD admits for one pool. That many large communities still leave room for prefixes in a message. */
+const COMMUNITIES_MAX = 256;
 
-export interface Path {
+const unicast = (family: Family) => [...uint16(AFI[family]), SAFI_UNICAST];
+
+export interface Path extends RouteAttributes {
   readonly localAsn: number;
   readonly isInternal: boolean;
   /** Whether the router supports four-byte AS numbers (RFC 6793). */
@@ -40,19 +48,20 @@ export interface Path {
   readonly nextHop: readonly Ip[];
 }
 
-/** All addresses must be of the given family, as must the next hop. */
-export function createAnnouncements(family: Family, ips: readonly Ip[], path: Path): Message[] {
+/** All prefixes must be of the given family. IPv4 prefixes may have an IPv6 next hop (RFC 8950). */
+export function createAnnouncements(family: Family, prefixes: readonly Cidr[], path: Path): Message[] {
   const nextHop = path.nextHop.flatMap((ip) => [...ipToBytes(ip)]);
-  if (family === 4) return pack(ips, (prefixes) => createUpdate([], pathAttributes(path, nextHop), prefixes));
-  return pack(ips, (prefixes) => {
+  if (path.nextHop[0]?.family === 4)
+    return pack(prefixes, (nlri) => createUpdate([], pathAttributes(path, nextHop), nlri));
+  return pack(prefixes, (nlri) => {
     // RFC 7606 section 5.1 requires this attribute to come first.
-    const reach = attribute("mpReach", [...IPV6_UNICAST, nextHop.length, ...nextHop, 0, ...prefixes]);
+    const reach = attribute("mpReach", [...unicast(family), nextHop.length, ...nextHop, 0, ...nlri]);
     return createUpdate([], [...reach, ...pathAttributes(path)]);
   });
 }
 
-export function createWithdrawals(family: Family, ips: readonly Ip[]): Message[] {
-  return pack(ips, (prefixes) => createWithdrawal(family, prefixes));
+export function createWithdrawals(family: Family, prefixes: readonly Cidr[]): Message[] {
+  return pack(prefixes, (nlri) => createWithdrawal(family, nlri));
 }
 
 /** End-of-RIB is a withdrawal of nothing (RFC 4724 section 2). */
@@ -68,7 +77,7 @@ export function hasValidLengths(body: Uint8Array): boolean {
 
 function createWithdrawal(family: Family, prefixes: readonly number[]): Message {
   if (family === 4) return createUpdate(prefixes, []);
-  return createUpdate([], attribute("mpUnreach", [...IPV6_UNICAST, ...prefixes]));
+  return createUpdate([], attribute("mpUnreach", [...unicast(family), ...prefixes]));
 }
 
 function createUpdate(
@@ -80,17 +89,38 @@ function createUpdate(
   return createMessage("update", body);
 }
 
-/** In ascending order of type codes. Only IPv4 routes have the NEXT_HOP attribute. */
-function pathAttributes({ localAsn, isInternal, hasFourByteAsns }: Path, nextHop?: readonly number[]): number[] {
-  const fourBytePath = [AS_SEQUENCE, 1, ...uint32(localAsn)];
-  const externalPath = hasFourByteAsns ? fourBytePath : [AS_SEQUENCE, 1, ...twoByteAsn(localAsn)];
+/** In ascending order of type codes. Only an IPv4 next hop goes into the NEXT_HOP attribute. */
+function pathAttributes(path: Path, nextHop?: readonly number[]): number[] {
+  const { localAsn, isInternal, hasFourByteAsns, med, localPreference = DEFAULT_LOCAL_PREF, prepend = 0 } = path;
+  const sequence = (asn: readonly number[]) => [
+    AS_SEQUENCE,
+    1 + prepend,
+    ...Array(1 + prepend)
+      .fill(asn)
+      .flat(),
+  ];
+  const externalPath = sequence(hasFourByteAsns ? uint32(localAsn) : twoByteAsn(localAsn));
+  const { standard, large } = encodeCommunities(path.communities ?? []);
   return [
     ...attribute("origin", [ORIGIN_IGP]),
     ...attribute("asPath", isInternal ? [] : externalPath),
     ...(nextHop === undefined ? [] : attribute("nextHop", nextHop)),
-    ...(isInternal ? attribute("localPref", uint32(LOCAL_PREF)) : []),
-    ...(!isInternal && !hasFourByteAsns && localAsn > 0xffff ? attribute("as4Path", fourBytePath) : []),
+    ...(med === undefined ? [] : attribute("med", uint32(med))),
+    ...(isInternal ? attribute("localPref", uint32(localPreference)) : []),
+    ...(standard.length === 0 ? [] : attribute("communities", standard)),
+    ...(!isInternal && !hasFourByteAsns && localAsn > 0xffff ? attribute("as4Path", sequence(uint32(localAsn))) : []),
+    ...(large.length === 0 ? [] : attribute("largeCommunities", large)),
   ];
+}
+
+/** Removes duplicates, which RFC 8092 forbids. The controller has already refused invalid communities. */
+function encodeCommunities(texts: readonly string[]): Record<"standard" | "large", number[]> {
+  const parsed = texts.map(parseCommunity).flatMap((community) => (community.ok ? [community.value] : []));
+  const unique = [...new Map(parsed.map((parts) => [parts.join(), parts])).values()].slice(0, COMMUNITIES_MAX);
+  return {
+    standard: unique.filter(({ length }) => length === 2).flatMap((parts) => parts.flatMap(uint16)),
+    large: unique.filter(({ length }) => length === 3).flatMap((parts) => parts.flatMap(uint32)),
+  };
 }
 
 function attribute(name: keyof typeof ATTRIBUTES, value: readonly number[]): number[] {
@@ -99,13 +129,16 @@ function attribute(name: keyof typeof ATTRIBUTES, value: readonly number[]): num
   return [flags | EXTENDED_LENGTH, code, ...uint16(value.length), ...value];
 }
 
-/** Spreads the addresses' host routes over as few messages as possible. */
-function pack(ips: readonly Ip[], create: (prefixes: readonly number[]) => Message): Message[] {
-  const prefixes = ips.map(ipToBytes).map((bytes) => [bytes.length * 8, ...bytes]);
+/** Spreads the prefixes over messages, each with as many as fit if all are of the longest kind. */
+function pack(prefixes: readonly Cidr[], create: (nlri: readonly number[]) => Message): Message[] {
+  const encoded = prefixes.map(({ address, prefixLength }) => [
+    prefixLength,
+    ...ipToBytes(address).subarray(0, Math.ceil(prefixLength / 8)),
+  ]);
   // One byte is reserved for an attribute's extended length.
   const freeBytes = MESSAGE_MAX_BYTES - HEADER_BYTES - create([]).body.length - 1;
-  const perMessage = Math.floor(freeBytes / (prefixes[0]?.length ?? 1));
-  return Array.from({ length: Math.ceil(prefixes.length / perMessage) }, (_, index) =>
-    create(prefixes.slice(index * perMessage, (index + 1) * perMessage).flat()),
+  const perMessage = Math.floor(freeBytes / encoded.reduce((longest, { length }) => Math.max(longest, length), 1));
+  return Array.from({ length: Math.ceil(encoded.length / perMessage) }, (_, index) =>
+    create(encoded.slice(index * perMessage, (index + 1) * perMessage).flat()),
   );
 }

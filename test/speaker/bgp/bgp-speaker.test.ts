@@ -94,7 +94,7 @@ class Harness {
 
   /** Each session as "PEER ADDRESS", followed by its routes. */
   get sessions(): readonly string[] | undefined {
-    return this.desired?.map(({ config, routes }) => [config.peer, config.address, ...routes].join(" "));
+    return this.desired?.map(({ config, routes }) => [config.peer, config.address, ...routes.keys()].join(" "));
   }
 }
 

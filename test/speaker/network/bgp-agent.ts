@@ -29,7 +29,10 @@ const engine = createBgpEngine({
 
 for await (const line of createInterface({ input: process.stdin })) {
   const { configure, stop, metrics } = JSON.parse(line) as BgpCommand;
-  if (configure) engine.configure(configure.map(({ config, routes }) => ({ config, routes: new Set(routes) })));
+  if (configure)
+    engine.configure(
+      configure.map(({ config, routes }) => ({ config, routes: new Map(routes.map((prefix) => [prefix, {}])) })),
+    );
   if (stop) await engine.stop(stop).then(() => print({ stopped: true }));
   if (metrics) print({ metrics: await renderMetrics() });
 }

@@ -118,7 +118,7 @@ export class SimulatedSession {
   }
 
   setRoutes(routes: readonly string[]): this {
-    return this.step({ type: "routes", routes: new Set(routes) });
+    return this.step({ type: "routes", routes: new Map(routes.map((prefix) => [prefix, {}])) });
   }
 
   receive(...messages: readonly Uint8Array[]): this {
