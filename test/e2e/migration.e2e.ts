@@ -9,19 +9,13 @@ import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, manifestPath, target } from "./berth.ts";
 import type { ServiceOptions } from "./manifests.ts";
+import { installMetallb, metallbObject, uninstallMetallb } from "./metallb.ts";
 import { Tenant } from "./tenant.ts";
 
-const THEIRS = "metallb-system";
-const theirs = (kind: string, name: string, spec: object): object => ({
-  apiVersion: "metallb.io/v1beta1",
-  kind,
-  metadata: { name, namespace: THEIRS },
-  spec,
-});
 const CONFIGURATION = [
-  theirs("IPAddressPool", "home", { addresses: ["10.99.0.160-10.99.0.169", "fd99::160/124"] }),
-  theirs("IPAddressPool", "reserved", { addresses: ["10.99.0.172/30"], autoAssign: false }),
-  theirs("L2Advertisement", "all", {}),
+  metallbObject("IPAddressPool", "home", { addresses: ["10.99.0.160-10.99.0.169", "fd99::160/124"] }),
+  metallbObject("IPAddressPool", "reserved", { addresses: ["10.99.0.172/30"], autoAssign: false }),
+  metallbObject("L2Advertisement", "all", {}),
 ];
 
 const sharing = { "metallb.io/allow-shared-ip": "one", "metallb.io/loadBalancerIPs": "10.99.0.167" };
@@ -49,12 +43,9 @@ beforeAll(async () => {
   tenant = new Tenant(berth, "migration");
   // Remove what an earlier test left installed.
   await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
-  for (const image of [...metallb.images, archivePath]) await lab.loadImage(image);
-  await lab.apply(metallb.manifest);
+  await installMetallb(berth, metallb, CONFIGURATION);
+  await lab.loadImage(archivePath);
   await tenant.build();
-  for (const program of ["deployment/controller", "daemonset/speaker"])
-    await berth.kubectl("-n", THEIRS, "rollout", "status", program, "--timeout=180s");
-  await lab.waitFor("MetalLB's webhook", () => berth.apply(...CONFIGURATION).then(() => true), { timeoutMs: 120_000 });
   // Deleting this Service leaves a gap in the pool, so allocating from scratch would give different addresses.
   await berth.apply(tenant.serviceManifest("gone"));
   await tenant.address("gone");
@@ -64,7 +55,7 @@ beforeAll(async () => {
 }, 1_500_000);
 
 afterAll(async () => {
-  await berth.kubectl("delete", "-f", metallb.manifest, "--ignore-not-found", "--timeout=120s");
+  await uninstallMetallb(berth, metallb);
   await berth.install();
   await tenant.clear();
   await shared.release();
@@ -91,7 +82,7 @@ test("every Service keeps its addresses throughout, and in the end only Berth an
   try {
     await followThePage();
     await berth.ready();
-    await berth.kubectl("delete", "-f", metallb.manifest, "--ignore-not-found", "--timeout=120s");
+    await uninstallMetallb(berth, metallb);
     await tenant.expectReachable(...all);
   } finally {
     await Promise.all(watches.map((watch) => watch.stop()));
