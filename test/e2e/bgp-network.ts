@@ -5,7 +5,7 @@
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { readPage } from "../docs/tables.ts";
-import { Router } from "../lab/addons/routers.ts";
+import { Router, type RouterKind } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
 import type { Berth } from "./berth.ts";
@@ -26,8 +26,16 @@ export function documentedObjects(): readonly object[] {
   return loadAll(documented("yaml")) as object[];
 }
 
+export interface BgpOverrides {
+  /** Edits a router's configuration from the page. */
+  readonly config?: (text: string, kind: RouterKind) => string;
+  /** Further spec fields for the BGPPeers "router" (FRR) and "bird". */
+  readonly peers?: { readonly router?: object; readonly bird?: object };
+}
+
 export class BgpNetwork {
-  readonly #routers: Router[] = [];
+  readonly #routers = new Map<RouterKind, Router>();
+  #overrides: BgpOverrides = {};
   readonly #berth: Berth;
   readonly #lab: Lab;
 
@@ -41,27 +49,52 @@ export class BgpNetwork {
   }
 
   /** Starts the routers, and creates the page's objects and the BGPPeer "bird". */
-  async start(): Promise<void> {
+  async start(overrides: BgpOverrides = {}): Promise<void> {
+    this.#overrides = overrides;
     await createRemoteSegment(this.#hosts);
-    for (const kind of ["frr", "bird"] as const) {
-      const { name, namespace } = this.#lab.host(ROUTER_HOSTS[kind]);
-      const spawn = (argv: readonly string[]) => this.#lab.spawn(name, argv);
-      this.#routers.push(await Router.start({ kind, namespace, config: documented(kind), spawn }));
+    for (const kind of ["frr", "bird"] as const) await this.#startRouter(kind);
+    const [router, pool] = documentedObjects() as [{ spec: object }, object];
+    const birdSpec = { asn: 64500, addresses: [this.#lab.host(ROUTER_HOSTS.bird).ipv4] };
+    await this.#berth.apply({ ...router, spec: { ...router.spec, ...overrides.peers?.router } }, pool, {
+      ...router,
+      metadata: { name: "bird" },
+      spec: { ...birdSpec, ...overrides.peers?.bird },
+    });
+  }
+
+  async #startRouter(kind: RouterKind): Promise<void> {
+    const { name, namespace } = this.#lab.host(ROUTER_HOSTS[kind]);
+    const spawn = (argv: readonly string[]) => this.#lab.spawn(name, argv);
+    const config = this.#overrides.config?.(documented(kind), kind) ?? documented(kind);
+    this.#routers.set(kind, await Router.start({ kind, namespace, config, spawn }));
+  }
+
+  /** The running router. A restart replaces it. */
+  router(kind: RouterKind): Router {
+    const router = this.#routers.get(kind);
+    if (router === undefined) throw new Error(`the router ${kind} is not running`);
+    return router;
+  }
+
+  /** Stops a router, runs `whileStopped`, and starts it again. Its count of session drops starts again at 0. */
+  async restartRouter(kind: RouterKind, whileStopped?: () => Promise<unknown>): Promise<void> {
+    await this.router(kind).stop();
+    try {
+      await whileStopped?.();
+    } finally {
+      await this.#startRouter(kind);
     }
-    const spec = { asn: 64500, addresses: [this.#lab.host(ROUTER_HOSTS.bird).ipv4] };
-    const bird = { apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name: "bird" }, spec };
-    await this.#berth.apply(...documentedObjects(), bird);
   }
 
   async stop(): Promise<void> {
-    for (const router of this.#routers) await router.stop();
+    for (const router of this.#routers.values()) await router.stop();
     await removeRemoteSegment(this.#hosts);
     await this.#berth.kubectl("delete", "--ignore-not-found", "bgpp/router", "bgpp/bird", "ippool/routed");
   }
 
   /** How many sessions each router has lost so far. */
   get sessionDrops(): readonly number[] {
-    return this.#routers.map(({ sessionDrops }) => sessionDrops);
+    return [...this.#routers.values()].map(({ sessionDrops }) => sessionDrops);
   }
 
   /** Waits until, in both routers' kernels, exactly these nodes are the next hops of every address. */
@@ -70,7 +103,7 @@ export class BgpNetwork {
       nodes.map((name) => this.#lab.node(name)[address.includes(":") ? "ipv6" : "ipv4"]);
     const expected = addresses.map(hopsOf);
     const matches = async () => {
-      for (const router of this.#routers) {
+      for (const router of this.#routers.values()) {
         const routes = await router.routes();
         const actual = addresses.map((address) => routes[address] ?? []);
         expect({ [router.kind]: actual }).toEqual({ [router.kind]: expected });
