@@ -40,7 +40,7 @@ describe("routes", () => {
     session.sent = [];
     expect(session.setRoutes(routes).status.announced).toBe(announced);
     session.setRoutes([...routes.slice(1), VIP4]);
-    expect(session.sent.map(({ body }) => body.length)).toEqual([9, 29]);
+    expect(session.sent.map(({ body }) => body.length)).toEqual([29, 9]);
     expect(announced).toEqual(new Set(routes));
   });
 
