@@ -1,6 +1,6 @@
 /** Derives the BGP part of a VirtualIP's status from the speakers' reports. */
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
-import { type BgpRules, selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { type BgpRules, namedPeers, selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import {
   conditionJson,
   type DesiredCondition,
@@ -68,8 +68,11 @@ function announcedCondition(
   });
   const names = peers.map(({ meta }) => meta.name).filter((name) => selectsPeer(rules, name));
   if (names.length === 0) {
-    if (rules.peers === undefined) return notAnnounced("NoPeer", "there is no BGPPeer. Create one for your router");
-    const missing = joinWithLimit(rules.peers, MAX_NAMES);
+    const missing = joinWithLimit(
+      namedPeers(rules).filter((name) => selectsPeer(rules, name)),
+      MAX_NAMES,
+    );
+    if (missing === "") return notAnnounced("NoPeer", "there is no BGPPeer. Create one for your router");
     return notAnnounced("NoPeer", `BGPPeer ${missing} not found. Create it, or correct bgp.peers of IPPool "${pool}"`);
   }
   const hasSession = speakers.some(({ report }) =>
@@ -79,8 +82,10 @@ function announcedCondition(
     const cause = `no session to BGPPeer ${joinWithLimit(names.toSorted(), MAX_NAMES)} is established`;
     return notAnnounced("NoSession", `${cause}. To see why, run kubectl get bgpp`);
   }
+  const hasSelector = rules.routes?.some(({ nodeSelector }) => nodeSelector !== undefined) === true;
+  const selectors = hasSelector ? `that bgp.routes of IPPool "${pool}" selects a connected node, ` : "";
   return notAnnounced(
     "NoRoute",
-    `check that the Service has a ready endpoint (with externalTrafficPolicy Local, on a node that has a BGP session), and that a session carries IPv${address.includes(":") ? 6 : 4} routes`,
+    `check that the Service has a ready endpoint (with externalTrafficPolicy Local, on a node that has a BGP session), ${selectors}and that a session carries IPv${address.includes(":") ? 6 : 4} routes`,
   );
 }

@@ -20,7 +20,9 @@
  * A Service "claims" an address if its status lists it. Services can share an address if they have the same "sharing
  * key" annotation. A user requests a different address by setting the annotation `berth.dev/renumber` to a new value.
  */
+
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
+import { withoutAggregates } from "../../lib/model/bgp/rules.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../lib/model/virtual-ip.ts";
@@ -265,12 +267,13 @@ function isRejoinRefused(
 
 /**
  * The rules of the named pool. The allocator has no copy of a pool (`findPoolSpace`) whose spec is invalid, unless
- * it knows an earlier valid spec. The rules are then taken from the invalid spec, since only its address ranges can be
- * wrong. The default rules could announce the address on nodes or interfaces that the user excluded.
+ * it knows an earlier valid spec. The rules are then taken from the invalid spec, because the default rules could
+ * announce the address on nodes or interfaces that the user excluded. The address may lie outside the pool, so it gets
+ * no BGP aggregate until a later reconcile has checked that.
  */
 function settingsOf(context: PlanContext, name: string): InheritedPoolSettings {
   const pool = findPoolSpace(context.allocations.allocator, name)?.pool ?? context.pools.get(name)?.pool;
-  return { name, l2: pool?.l2 ?? DEFAULT_L2_RULES, bgp: pool?.bgp };
+  return { name, l2: pool?.l2 ?? DEFAULT_L2_RULES, bgp: withoutAggregates(pool?.bgp) };
 }
 
 /** Whether an address that Berth published for the Service cannot be recovered because it now has another owner. */

@@ -5,6 +5,7 @@ import { parseRanges } from "../../lib/address/user-input.ts";
 import type { BgpRules } from "../../lib/model/bgp/rules.ts";
 import type { IPPoolSpec, PoolAccess, Sharing } from "../../lib/model/ip-pool.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
+import { checkRoutes } from "./bgp-routes.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
 /** A set of addresses for each IP family. An `IntervalSet` consists of runs (ranges), and is undefined if empty. */
@@ -45,6 +46,8 @@ export type PoolProblemReason =
   | "UnusableAddresses"
   /** The pool is too large for `spec.avoidBuggyIPs`. */
   | "TooLarge"
+  /** An entry of `spec.bgp.routes` is invalid. */
+  | "InvalidRoute"
   | "Empty"
   /** Two ranges of this pool overlap. */
   | "Duplicate"
@@ -86,7 +89,7 @@ const MAX_AVOID_BUGGY_SIZE = 1n << 24n;
 
 /** Whether the problem makes the whole spec invalid. With any other problem, the rest of the pool still works. */
 export function isFatal(reason: PoolProblemReason): boolean {
-  return reason === "InvalidRange" || reason === "UnusableAddresses" || reason === "TooLarge";
+  return ["InvalidRange", "UnusableAddresses", "TooLarge", "InvalidRoute"].includes(reason);
 }
 
 /** Whether the problem is only worth knowing and leaves the pool Ready. */
@@ -110,13 +113,14 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
         "spec.avoidBuggyIPs: not supported for pools with more IPv4 addresses than a /8. Split the pool, or set it to false",
     });
   }
-  if (problems.some((problem) => isFatal(problem.reason)))
-    return { config: undefined, problems, addresses: addressesText };
   const excludedRanges = excluded.flatMap((parsed) => parsed.ranges);
   const afterExclusions = {
     4: subtractRanges(ofFamily(ranges, 4), ofFamily(excludedRanges, 4)),
     6: subtractRanges(ofFamily(ranges, 6), ofFamily(excludedRanges, 6)),
   };
+  for (const message of checkRoutes(pool.bgp, afterExclusions)) problems.push({ reason: "InvalidRoute", message });
+  if (problems.some((problem) => isFatal(problem.reason)))
+    return { config: undefined, problems, addresses: addressesText };
   const buggy = pool.avoidBuggyIPs ? buggyRuns(ofFamily(ranges, 4)) : [];
   const allocatable = { 4: removeAll(afterExclusions[4], buggy), 6: withoutAnycastAddresses(afterExclusions[6]) };
   const isEmpty = size(allocatable[4]) + size(allocatable[6]) === 0n;

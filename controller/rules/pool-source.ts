@@ -2,7 +2,7 @@
  * Decides which pool an existing VirtualIP (the custom resource for one allocated address) belongs to, and so which L2
  * and BGP rules it gets: on which nodes and interfaces, and to which routers, the address is announced.
  */
-import type { BgpRules } from "../../lib/model/bgp/rules.ts";
+import { type BgpRules, withoutAggregates } from "../../lib/model/bgp/rules.ts";
 import type { L2Rules } from "../../lib/model/selector.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -26,7 +26,7 @@ export interface InheritedPoolSettings {
  * - also its current pool if one of its Services requests that pool. Moving the VirtualIP would violate that request,
  *   so a mere edit of the pools would force the Service onto a new address;
  * - otherwise the pool that now contains the address, after a range was moved or a pool was renamed;
- * - otherwise still its current pool, with the last known rules.
+ * - otherwise still its current pool, with the last known rules, but without BGP aggregates.
  *
  * `service` has the address or is about to share it. Reconciling that Service writes the returned pool into the
  * VirtualIP. Callers must therefore check the quota and the access rules of the returned pool, not those of `vip.pool`.
@@ -42,7 +42,8 @@ export function resolvePool(vip: VirtualIP, service: Service, allocations: Alloc
   const isRequested = isPoolRequestedByAny(allocations, vip.pool, service, vip.services.map(serviceKey));
   const containingPool = isRequested ? undefined : poolOf(allocator, ip);
   if (containingPool !== undefined && !containingPool.deleting) return containingPool;
-  return currentPool ?? lastKnown;
+  const { name, l2, bgp } = currentPool ?? lastKnown;
+  return { name, l2, bgp: withoutAggregates(bgp) };
 }
 
 /** Whether the next reconcile of one of its Services will move the VirtualIP to another pool. */

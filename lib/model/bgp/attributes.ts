@@ -35,7 +35,7 @@ export function parseCommunity(text: string): Result<readonly number[]> {
 
 /** The attributes of a prefix that two rules announce: all communities, and the higher of each other value. */
 export function mergeAttributes(left: RouteAttributes, right: RouteAttributes): RouteAttributes {
-  if (left === right) return left;
+  if (left === right || JSON.stringify(left) === JSON.stringify(right)) return left;
   const higher = (field: "localPreference" | "med" | "prepend") =>
     (left[field] ?? -1) > (right[field] ?? -1) ? left[field] : right[field];
   return {

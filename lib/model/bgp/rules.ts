@@ -80,6 +80,13 @@ export function selectsPeer(rules: BgpRules, peer: string): boolean {
   return routeRules(rules, peer).length > 0;
 }
 
+/** The rules for an address that may lie outside its pool, where an aggregate would cover other hosts' addresses. */
+export function withoutAggregates(rules: BgpRules | undefined): BgpRules | undefined {
+  return rules?.routes
+    ? { ...rules, routes: rules.routes.map((rule) => ({ ...rule, prefixLength: undefined })) }
+    : rules;
+}
+
 /** The names of all BGPPeers that the rules mention. */
 export function namedPeers({ peers = [], routes = [] }: BgpRules): readonly string[] {
   return [...new Set([...peers, ...routes.flatMap((rule) => rule.peers ?? [])])];

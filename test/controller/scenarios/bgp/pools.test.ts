@@ -1,6 +1,8 @@
 /** A VirtualIP gets its pool's BGP rules, and keeps them until its routes are withdrawn. */
 import { expect, test } from "@jest/globals";
-import { NO_LAYER2, usesLayer2 } from "../../../../lib/model/bgp/rules.ts";
+import { bgpRulesJson, NO_LAYER2, usesLayer2 } from "../../../../lib/model/bgp/rules.ts";
+import type { JsonObject } from "../../../../lib/model/decode.ts";
+import { parseIPPool } from "../../../../lib/model/ip-pool.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../../../lib/model/next-addresses.ts";
 import { must } from "../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
@@ -90,4 +92,58 @@ test("a dead node blocks the release only until its Lease expires", async () => 
   expect(cluster.vips()).toHaveLength(1);
   await cluster.run(2);
   expect(cluster.vips()).toEqual([]);
+});
+
+const AGGREGATE = { prefixLength: { ipv4: 24 }, communities: ["no-export"], med: 0 };
+
+async function aggregatingCluster(): Promise<TestCluster> {
+  const cluster = new TestCluster({ isBlind: true });
+  cluster.pool("routed", ["10.0.0.0/25", "10.0.0.128-10.0.1.255"], { bgp: { routes: [AGGREGATE] } });
+  cluster.service("web");
+  await cluster.settle();
+  return cluster;
+}
+
+const routesOf = (cluster: TestCluster) => bgpRulesJson(must(must(cluster.vips()[0]).bgp));
+
+test.each<readonly [JsonObject, string]>([
+  [
+    { addresses: ["10.0.0.0-10.0.0.254"] },
+    "prefixLength.ipv4: 24 gives 10.0.0.0/24, which reaches beyond the pool's range 10.0.0.0-10.0.0.254",
+  ],
+  [{ excluded: ["10.0.1.7"] }, "prefixLength.ipv4: 24 gives 10.0.1.0/24, which reaches beyond"],
+  [
+    { addresses: ["10.0.0.0/24", "fd00::1-fd00::ff"], bgp: { routes: [{ prefixLength: { ipv6: 120 } }] } },
+    "prefixLength.ipv6: 120 gives fd00::/120",
+  ],
+  [{ bgp: { routes: [{ communities: ["1:2:4294967296"] }] } }, 'communities: "1:2:4294967296" is out of range'],
+  [{ bgp: { peers: ["a"], routes: [{ peers: ["b"] }] } }, 'peers: "b" is not in spec.bgp.peers'],
+])("the edit %j is reported, and the routes stay", async (edit, message) => {
+  const cluster = await aggregatingCluster();
+  cluster.editPool("routed", edit);
+  await cluster.settle();
+  const { conditions } = must(parseIPPool(cluster.api.get("ippools", "routed") ?? null));
+  expect(conditions.find(({ type }) => type === "Ready")).toMatchObject({
+    status: "False",
+    reason: "InvalidRoute",
+    message: expect.stringContaining(`spec.bgp.routes[0].${message}`),
+  });
+  expect(routesOf(cluster)).toEqual({ routes: [AGGREGATE] });
+});
+
+test.each<readonly [string, (cluster: TestCluster) => void]>([
+  ["has left its pool", (cluster) => cluster.editPool("routed", { addresses: ["10.0.1.0/24"] })],
+  ["has lost its pool", (cluster) => cluster.deletePool("routed")],
+])("an address that %s gets a host route instead of the aggregate", async (_, change) => {
+  const cluster = await aggregatingCluster();
+  change(cluster);
+  await cluster.settle();
+  expect(routesOf(cluster)).toEqual({ routes: [{ communities: ["no-export"], med: 0 }] });
+});
+
+test("a recreated VirtualIP gets its aggregate back", async () => {
+  const cluster = await aggregatingCluster();
+  cluster.deleteVip("10.0.0.0");
+  await cluster.settle();
+  expect(routesOf(cluster)).toEqual({ routes: [AGGREGATE] });
 });

@@ -59,7 +59,8 @@ test("after any events, the status lists what the router has, and an idle sessio
     const { isEstablished, reason, announced } = session.status;
     assertSame(isEstablished || SESSION_DOWN_REASONS.some((one) => one === reason), true);
     assertSame([...announced].sort(), isEstablished ? [...routesAfter(session.sent)].sort() : []);
-    if (isEstablished && session.isRouterReading) assertSame([...announced].sort(), [...session.state.routes.keys()].sort());
+    if (isEstablished && session.isRouterReading)
+      assertSame([...announced].sort(), [...session.state.routes.keys()].sort());
     establishedSteps += Number(isEstablished);
   }
   expect(establishedSteps).toBeGreaterThan(RUNS / 4);
