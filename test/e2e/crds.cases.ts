@@ -307,6 +307,22 @@ export const scenarios: readonly CrdScenario[] = [
   },
 ];
 
+function routeCase(route: Json, ...refusal: readonly string[]): CrdCase {
+  return {
+    name: `an IPPool with the BGP route ${JSON.stringify(route)}`,
+    object: pool({ addresses: ["10.50.0.0/24"], bgp: { routes: [route] } }),
+    refusal: refusal.length === 0 ? undefined : refusal,
+  };
+}
+
+export const routeCases: readonly CrdCase[] = [
+  routeCase({ communities: ["0:0", "65535:65535", "4200000000:1:2", "large:1:2:3", "NO_EXPORT", "blackhole\n"] }),
+  routeCase({ communities: ["65536:1"] }, "spec.bgp.routes[0].communities[0]", "'65536:1' is not a community"),
+  routeCase({ communities: ["vpn-only"] }, "'vpn-only' is not a community", "no-export"),
+  routeCase({ prefixLength: { ipv4: 33 } }, "spec.bgp.routes[0].prefixLength.ipv4: Invalid value: 33"),
+  routeCase({ prepend: 33 }, "spec.bgp.routes[0].prepend: Invalid value: 33"),
+];
+
 function peerCase(spec: { readonly [key: string]: Json }, ...refusal: readonly string[]): CrdCase {
   return {
     name: `a BGPPeer with ${JSON.stringify(spec)}`,
@@ -318,7 +334,13 @@ function peerCase(spec: { readonly [key: string]: Json }, ...refusal: readonly s
 export const peerCases: readonly CrdCase[] = [
   peerCase({ asn: 1 }),
   peerCase({ asn: 4_294_967_294, addresses: ["10.0.0.1", "fd00::1", "169.254.0.1"], restartSeconds: 0 }),
+  peerCase({ asn: 1, interface: "eth1.100", bfd: {}, passwordSecret: "bgp-password" }),
   peerCase({}, "spec.asn: Required value"),
+  peerCase({ asn: 1, interface: "eth1", addresses: ["10.0.0.1"] }, "spec.interface", "remove one of them"),
+  peerCase({ asn: 1, interface: "eth1", sourceInterface: "lo" }, "spec.sourceInterface", "remove it"),
+  peerCase({ asn: 1, sourceInterface: "en*" }, "spec.sourceInterface", "'en*' is not an interface name"),
+  peerCase({ asn: 1, passwordSecret: "Pa$$word" }, "spec.passwordSecret", "not the password itself"),
+  peerCase({ asn: 1, bfd: { intervalMs: 10 } }, "spec.bfd.intervalMs: Invalid value: 10"),
   peerCase({ asn: 0 }, "spec.asn: Invalid value: 0"),
   peerCase({ asn: 4_294_967_295 }, "spec.asn: Invalid value: 4294967295"),
   peerCase({ asn: 1, localASN: 23_456 }, "spec.localASN", "23456 is reserved"),

@@ -6,7 +6,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
-import { type CrdCase, peerCases, poolCases, scenarios, virtualIpCases } from "./crds.cases.ts";
+import { type CrdCase, peerCases, poolCases, routeCases, scenarios, virtualIpCases } from "./crds.cases.ts";
 
 /**
  * The API server must reject an invalid object at once, naming the field, the value and the remedy. The tests send
@@ -58,7 +58,7 @@ describe("the API server", () => {
 
   const pathOf = ({ kind }: CrdCase["object"]): string => `/apis/berth.dev/v1alpha1/${resources[String(kind)]}`;
 
-  test.each([...poolCases, ...virtualIpCases, ...peerCases])("$name", async ({ object, refusal }) => {
+  test.each([...poolCases, ...virtualIpCases, ...peerCases, ...routeCases])("$name", async ({ object, refusal }) => {
     await expectRefusal(api.create(pathOf(object), object, { query: { ...strictly, dryRun: "All" } }), refusal);
   });
 
