@@ -93,7 +93,7 @@ export class Router {
     writeFileSync(this.#path("vtysh.conf"), "username root nopassword\n");
     writeFileSync(this.#path("frr.conf"), this.#options.config);
     const flags = ["-u", "root", "-g", "root", "-P", "0", "-f", "/dev/null", "--log", "stdout"];
-    for (const name of ["zebra", "bgpd"]) {
+    for (const name of ["zebra", "bfdd", "bgpd"]) {
       const files = ["-i", this.#path(`${name}.pid`), "-z", this.#path("zserv.api")];
       await this.#startDaemon(this.#frrProgram(`usr/lib/frr/${name}`, ...flags, ...files), `${name}.vty`);
     }
