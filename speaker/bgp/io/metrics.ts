@@ -1,4 +1,4 @@
-/** The metrics of BGP sessions. A session's series are removed with it. */
+/** The metrics of BGP and BFD sessions. A session's series are removed with it. */
 import { counter, gauge } from "../../../lib/runtime/metrics.ts";
 import type { SessionConfig } from "../engine.ts";
 import { SESSION_DOWN_REASONS } from "../protocol/failures.ts";
@@ -22,6 +22,20 @@ export const messages = counter("berth_speaker_bgp_messages_total", "BGP message
   "address",
   "direction",
   "type",
+]);
+export const bfdSessionUp = gauge("berth_speaker_bfd_session_up", "1 while the BFD session is up, otherwise 0", [
+  "peer",
+  "address",
+]);
+export const bfdSessionDowns = counter(
+  "berth_speaker_bfd_session_downs_total",
+  "BFD sessions that were up and failed",
+  ["peer", "address"],
+);
+export const bfdPackets = counter("berth_speaker_bfd_packets_total", "BFD control packets sent and received", [
+  "peer",
+  "address",
+  "direction",
 ]);
 
 export function removeSessionMetrics({ peer, address }: SessionConfig): void {
