@@ -17,6 +17,8 @@ const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",
   speaker: "speaker/main.ts",
   "frame-worker": "speaker/layer2/worker/frame-worker.ts",
+  /** The speaker's thread for BFD, which it finds in the same way. */
+  "bfd-worker": "speaker/bgp/io/bfd/bfd-worker.ts",
   /** The command that the kubelet runs as the pods' exec startup probe. */
   "startup-probe": "lib/runtime/startup-probe.ts",
   /** The Helm chart's hook Job. */

@@ -60,8 +60,8 @@ export const owners: Readonly<Record<string, Owner>> = {
     reason: "the image has no other program to run; the CLI runs only the user's kubectl",
   },
   "node:worker_threads": {
-    files: ["speaker/main.ts", "speaker/layer2/worker/**"],
-    reason: "there is only one worker thread, which owns the sockets",
+    files: ["speaker/main.ts", "speaker/layer2/worker/**", "speaker/bgp/io/bfd/**"],
+    reason: "there are only two worker threads, one for the packet sockets and one for BFD",
   },
   pino: { files: ["lib/runtime/**"], reason: "all other code receives a Logger as a parameter" },
   "prom-client": { files: ["lib/runtime/**"], reason: "metric names and labels stay in one registry" },
@@ -90,7 +90,7 @@ export const shells: readonly string[] = [
   "speaker/host/**",
   "speaker/lifecycle/{metrics-server,preflight}.ts",
   "speaker/layer2/sockets/**",
-  "speaker/sockets/{libc,netlink,rtnetlink,poller,ping,wireless}.ts",
+  "speaker/sockets/{libc,netlink,rtnetlink,poller,ping,udp,wireless}.ts",
   "speaker/layer2/frames/{interface-sockets,redirects}.ts",
   "speaker/layer2/multicast/{group-membership,mld-listeners}.ts",
   "speaker/layer2/worker/{frame-worker,frame-loop,frame-port}.ts",
@@ -142,6 +142,7 @@ export const programs: readonly string[] = [
   "controller/chart-pools/main.ts",
   "speaker/main.ts",
   "speaker/layer2/worker/frame-worker.ts",
+  "speaker/bgp/io/bfd/bfd-worker.ts",
   "lib/runtime/startup-probe.ts",
   "cli/main.ts",
 ];

@@ -7,6 +7,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { BgpEngine, SessionConfig, SessionStatus } from "../engine.ts";
 import { createSession, RETRY_MIN_MS, type StopCause } from "../protocol/session.ts";
+import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
 import { SessionRunner } from "./session-runner.ts";
 
 export interface BgpEngineOptions {
@@ -33,9 +34,11 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
   const scheduleReport = () => {
     pendingReport ??= setImmediate(() => {
       pendingReport = undefined;
-      onChange([...runners.values()].map(({ status }) => status));
+      bfd.sync();
+      onChange([...runners].map(([key, { status }]) => bfd.annotate(key, status)));
     });
   };
+  const bfd = new BfdMonitor({ clock, log, onChange: scheduleReport });
 
   const stopRunner = (runner: SessionRunner, cause: StopCause) => {
     const closed: Promise<void> = runner.stop(cause).then(() => void closing.delete(closed));
@@ -62,13 +65,16 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
       }
       const previous = runners;
       runners = new Map();
-      for (const [key, { config, routes }] of desired) {
+      const bfdUsers = new Map<string, BfdUser>();
+      for (const [key, { config, routes, bfd: timers }] of desired) {
         // A router rejects a new connection while it is still clearing the old session.
         const runner =
           previous.get(key) ?? createRunner(config, closedAddresses.has(config.address) ? RETRY_MIN_MS : 0);
         runners.set(key, runner);
         runner.setRoutes(routes);
+        if (timers !== undefined) bfdUsers.set(key, { runner, timers });
       }
+      bfd.configure(bfdUsers);
       isFirstConfiguration = false;
     },
 
@@ -77,7 +83,7 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
       clearImmediate(pendingReport);
       for (const runner of runners.values()) stopRunner(runner, mode === "restart" ? "restart" : "shutdown");
       runners.clear();
-      await Promise.all(closing);
+      await Promise.all([...closing, bfd.stop(mode === "restart")]);
     },
   };
 }

@@ -1,0 +1,88 @@
+/** UDP sockets with options that node:dgram lacks. */
+import { createSocket, type Socket } from "node:dgram";
+import { ipToBytes, parseIp } from "../../lib/address/ip.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { write16 } from "./bytes.ts";
+import {
+  AF_INET6,
+  checkSyscall,
+  errno,
+  libc,
+  pointerTo,
+  SO_ATTACH_FILTER,
+  SOCK_CLOEXEC,
+  SOCK_DGRAM,
+  SOL_SOCKET,
+} from "./libc.ts";
+
+export type UdpSocket = Socket;
+
+const SO_BINDTODEVICE = 25;
+const EADDRINUSE = 98;
+const TTL_MAX = 255;
+/** SKF_NET_OFF: a socket filter reads the IP header at this offset. */
+const IP_HEADER = -0x10_0000;
+/** The offsets are those of the address in the sockaddr, and of the TTL or hop limit in the IP header. */
+const FAMILIES = {
+  4: { type: "udp4", domain: 2, addressOffset: 4, ttlOffset: 8 },
+  6: { type: "udp6", domain: AF_INET6, addressOffset: 8, ttlOffset: 7 },
+} as const;
+
+export interface UdpOptions {
+  /** A link-local address needs a zone, as in "fe80::1%eth0". */
+  readonly address: string;
+  /** The socket takes the first free port of this range. It never shares a port with another socket. */
+  readonly ports: readonly [first: number, last: number];
+  /** Drops datagrams that have passed a router, that is, whose TTL is below 255 (RFC 5082). */
+  readonly isSingleHop: boolean;
+}
+
+/** Opens a socket that sends with TTL 255. Throws BerthError `os`, for example if no port is free. */
+export function openUdpSocket({ address, ports: [first, last], isSingleHop }: UdpOptions): UdpSocket {
+  const [host = "", zone] = address.split("%");
+  const ip = parseIp(host);
+  if (!ip.ok) throw new BerthError("os", ip.reason);
+  const { type, domain, addressOffset, ttlOffset } = FAMILIES[ip.value.family];
+  const fd = checkSyscall("socket", libc.socket(domain, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  try {
+    if (isSingleHop) attachTtlFilter(fd, ttlOffset);
+    if (zone !== undefined) {
+      const name = new TextEncoder().encode(zone);
+      checkSyscall("SO_BINDTODEVICE", libc.setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length));
+    }
+    // The size of a sockaddr_in6. The kernel ignores what follows a sockaddr_in.
+    const sockaddr = new Uint8Array(28);
+    sockaddr[0] = domain;
+    sockaddr.set(ipToBytes(ip.value), addressOffset);
+    for (let port = first; ; port++) {
+      write16(sockaddr, 2, port);
+      const result = libc.bind(fd, sockaddr, sockaddr.length);
+      if (result < 0 && errno() === EADDRINUSE && port < last) continue;
+      checkSyscall("bind", result);
+      break;
+    }
+  } catch (thrown) {
+    libc.close(fd);
+    throw thrown;
+  }
+  const socket = createSocket(type).bind({ fd });
+  socket.setTTL(TTL_MAX);
+  return socket;
+}
+
+/** A filter is needed because IP_MINTTL has no effect on UDP. */
+function attachTtlFilter(fd: number, ttlOffset: number): void {
+  // Each row is a struct sock_filter: { u16 code; u8 jt; u8 jf; } and k.
+  const program = Int32Array.from(
+    [
+      [0x30, IP_HEADER + ttlOffset], // Load the TTL.
+      [0x15 | (1 << 24), TTL_MAX], // Skip one instruction unless it is 255.
+      [0x06, 0xffff], // Accept.
+      [0x06, 0], // Drop.
+    ].flat(),
+  );
+  const instructions = new Uint8Array(program.buffer);
+  // struct sock_fprog { u16 len; struct sock_filter *filter; }
+  const fprog = new Uint8Array(BigUint64Array.of(BigInt(program.length / 2), pointerTo(instructions)).buffer);
+  checkSyscall("SO_ATTACH_FILTER", libc.setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, fprog.length));
+}
