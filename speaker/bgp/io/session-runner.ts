@@ -71,7 +71,7 @@ export class SessionRunner {
   stop(cause: StopCause): Promise<void> {
     this.#isStopped = true;
     this.#step({ type: "stop", cause });
-    this.#options.log.info({ ...this.#labels, cause }, "closing the BGP session");
+    this.#options.log.info({ ...this.#labels, cause }, "Closing the BGP session");
     removeSessionMetrics(this.config);
     return this.#closed;
   }
@@ -111,7 +111,7 @@ export class SessionRunner {
 
   #connect(): void {
     const onClose = (error: NodeJS.ErrnoException | undefined) => {
-      this.#options.log.debug({ ...this.#labels, error }, "the BGP connection failed or was closed");
+      this.#options.log.debug({ ...this.#labels, error }, "BGP connection failed or was closed");
       this.#step({ type: "closed", errorCode: error?.code });
     };
     try {
@@ -130,7 +130,7 @@ export class SessionRunner {
     try {
       this.#addresses = readInterfaceAddresses();
     } catch (error) {
-      this.#options.log.warn({ ...this.#labels, error }, "cannot read the node's addresses for BGP next hops");
+      this.#options.log.warn({ ...this.#labels, error }, "Failed to read the node's addresses for BGP next hops");
     }
     this.#localAddress = this.#connection?.localAddress || this.#localAddress;
     const local = selectLocalAddresses(this.#options.node, this.#localAddress, this.#addresses);
@@ -153,7 +153,7 @@ export class SessionRunner {
     this.#setGauges();
     if (before.isEstablished && !isEstablished) sessionDowns.inc({ ...this.#labels, reason });
     if (!isSameState) {
-      const text = `the BGP session is ${isEstablished ? "established" : "down"}`;
+      const text = `BGP session is ${isEstablished ? "established" : "down"}`;
       if (message === "") this.#options.log.info(this.#labels, text);
       else this.#options.log.warn({ ...this.#labels, reason }, `${text}: ${message}`);
     }
