@@ -118,12 +118,13 @@ function createBgpSpeaker(
   heartbeat: Heartbeat,
   log: Logger,
 ): BgpSpeaker {
-  const { nodeName: node, strictExcludeLabel } = options;
+  const { nodeName: node, namespace, strictExcludeLabel } = options;
   return new BgpSpeaker({
     node,
     instance,
     strictExcludeLabel,
     api,
+    namespace,
     deps: { clock: systemClock, random: systemRandom, log },
     createEngine: (onChange) => createBgpEngine({ node, clock: systemClock, log, onChange }),
     readGateways: () => listDefaultGateways(readRoutes4(), readRoutes6()),
@@ -191,7 +192,7 @@ function startHostMonitors(speaker: Layer2Speaker, bgp: BgpSpeaker, log: Logger)
   };
   setInterval(() => {
     speaker.readKernel();
-    bgp.pollGateways();
+    bgp.poll();
   }, KERNEL_POLL_MS);
   return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady });
 }

@@ -15,7 +15,7 @@ export interface SessionConfig {
   readonly holdSeconds: number;
   /** 0 disables graceful restart. */
   readonly restartSeconds: number;
-  /** The TCP MD5 password (RFC 2385). Never log it. */
+  /** The TCP MD5 password (RFC 2385), with one character for each byte. Never log it. */
   readonly password?: string | undefined;
   /** The interface whose address is the source of the connection. */
   readonly sourceInterface?: string | undefined;

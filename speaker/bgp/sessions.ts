@@ -2,43 +2,70 @@
 import { formatIp, parseIp } from "../../lib/address/ip.ts";
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
-import type { Labels } from "../../lib/model/meta.ts";
-import { matchesSelector } from "../../lib/model/selector.ts";
 import type { SessionConfig } from "./engine.ts";
+import type { PasswordState } from "./passwords.ts";
+
+export interface SessionInputs {
+  /** Those that select this node, sorted by name. If several name the same router, the first gets the session. */
+  readonly peers: readonly BGPPeer[];
+  /** The node's default gateways, for BGPPeers without addresses. */
+  readonly gateways: readonly string[];
+  /** By the name of the BGPPeer, for each that has a passwordSecret. */
+  readonly passwords: ReadonlyMap<string, PasswordState>;
+}
 
 export interface SessionPlan {
   readonly configs: readonly SessionConfig[];
   /** The sessions that a BGPPeer asks for but that this node cannot open. */
   readonly impossible: readonly SessionReport[];
+  /** By the name of the BGPPeer: a problem that does not stop its sessions. */
+  readonly warnings: ReadonlyMap<string, string>;
 }
 
-/**
- * @param peers Sorted by name. If several name the same router, the first gets the session.
- * @param gateways The node's default gateways, for BGPPeers without addresses.
- */
-export function planSessions(peers: readonly BGPPeer[], labels: Labels, gateways: readonly string[]): SessionPlan {
+export function planSessions({ peers, gateways, passwords }: SessionInputs): SessionPlan {
   const configs: SessionConfig[] = [];
   const impossible: SessionReport[] = [];
-  for (const { meta, nodeSelector, addresses, port, asn, localAsn, holdSeconds, restartSeconds } of peers) {
-    if (!matchesSelector(nodeSelector, labels)) continue;
+  const warnings = new Map<string, string>();
+  for (const { meta, addresses, port, asn, localAsn, holdSeconds, restartSeconds } of peers) {
     const peer = meta.name;
     const reportImpossible = (address: string, reason: string, message: string) =>
       impossible.push({ peer, address, isEstablished: false, reason, message });
+    const { password, problem } = passwords.get(peer) ?? {};
+    if (problem !== undefined && problem.reason !== "Connecting")
+      warnings.set(peer, `the speaker uses the last known password until it restarts, because ${problem.message}`);
     const routers = new Set(addresses.length > 0 ? addresses.map(canonicalAddress) : gateways);
     if (routers.size === 0) reportImpossible("", "NoGateway", "the node has no default gateway. Set spec.addresses");
     for (const address of routers) {
       // A router accepts one session from each address, so two would keep resetting each other.
       const first = configs.find((other) => other.address === address && other.port === port);
-      if (first === undefined) configs.push({ peer, address, port, asn, localAsn, holdSeconds, restartSeconds });
-      else
-        reportImpossible(
-          address,
-          "DuplicatePeer",
-          `BGPPeer ${first.peer} has the same router. Delete one of them, or let them select different nodes`,
-        );
+      if (first !== undefined) {
+        const remedy = "Delete one of them, or let them select different nodes";
+        reportImpossible(address, "DuplicatePeer", `BGPPeer ${first.peer} has the same router. ${remedy}`);
+      } else if (problem !== undefined && password === undefined)
+        reportImpossible(address, problem.reason, problem.message);
+      else configs.push({ peer, address, port, asn, localAsn, holdSeconds, restartSeconds, password });
     }
   }
-  return { configs, impossible };
+  return { configs, impossible, warnings };
+}
+
+/** The engine's sessions with the plan's warnings, followed by those that cannot be opened. */
+export function reportSessions(plan: SessionPlan, sessions: readonly SessionReport[]): readonly SessionReport[] {
+  const withWarning = (session: SessionReport) => {
+    const messages = [session.message, plan.warnings.get(session.peer) ?? ""];
+    return { ...session, message: messages.filter((text) => text !== "").join("; ") };
+  };
+  return [...sessions.map(withWarning), ...plan.impossible];
+}
+
+/** Describes the first BGPPeer that has an established session in `running`, but none in the plan. */
+export function describeLostPeer(plan: SessionPlan, running: readonly SessionReport[]): string | undefined {
+  const lost = plan.impossible.find(
+    ({ peer }) =>
+      running.some((session) => session.peer === peer && session.isEstablished) &&
+      !plan.configs.some((config) => config.peer === peer),
+  );
+  return lost && `the running speaker has a session with BGPPeer ${lost.peer}, but this one cannot: ${lost.message}`;
 }
 
 function canonicalAddress(text: string): string {

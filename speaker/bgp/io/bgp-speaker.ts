@@ -7,14 +7,9 @@ import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
 import { type BGPPeer, parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
-import {
-  BGP_ANNOTATION,
-  parseBgpReport,
-  type SessionReport,
-  serializeBgpReport,
-  toRanges,
-} from "../../../lib/model/bgp/report.ts";
+import { BGP_ANNOTATION, parseBgpReport, serializeBgpReport, toRanges } from "../../../lib/model/bgp/report.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
+import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
@@ -22,7 +17,8 @@ import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
 import { type OwnNode, planRoutes, type RoutePlan, rankOf } from "../routes.ts";
-import { planSessions } from "../sessions.ts";
+import { describeLostPeer, planSessions, reportSessions, type SessionPlan } from "../sessions.ts";
+import { PasswordWatcher } from "./password-watcher.ts";
 
 export interface BgpSpeakerOptions {
   readonly node: string;
@@ -30,6 +26,8 @@ export interface BgpSpeakerOptions {
   readonly instance: string;
   readonly strictExcludeLabel: boolean;
   readonly api: KubeApi;
+  /** The namespace of the password Secrets. */
+  readonly namespace: string;
   readonly deps: InformerDeps;
   readonly createEngine: (onChange: (sessions: readonly SessionStatus[]) => void) => BgpEngine;
   readonly readGateways: () => readonly string[];
@@ -40,6 +38,7 @@ export interface BgpSpeakerOptions {
 export class BgpSpeaker {
   readonly #options: BgpSpeakerOptions;
   readonly #peers: Informer<BGPPeer>;
+  readonly #passwords: PasswordWatcher;
   /** Only those with a `bgp` block. */
   readonly #vips = new Map<string, VirtualIP>();
   readonly #endpoints = new Map<string, ServiceEndpoints>();
@@ -48,7 +47,7 @@ export class BgpSpeaker {
   #engine: BgpEngine | undefined;
   #gateways: readonly string[] = [];
   #sessions: readonly SessionStatus[] = [];
-  #impossibleSessions: readonly SessionReport[] = [];
+  #sessionPlan: SessionPlan = { configs: [], impossible: [], warnings: new Map() };
   #plan: Omit<RoutePlan, "routes"> = { aggregates: new Map(), selectors: undefined };
   #report = "";
   #isSynced = false;
@@ -64,6 +63,7 @@ export class BgpSpeaker {
     // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.
     const watch = { path: apiPath(API_VERSION, "bgppeers"), isOptional: true, parse: parseBGPPeer };
     this.#peers = createInformer(options.api, { ...watch, onChange: update, onSynced: update }, options.deps);
+    this.#passwords = new PasswordWatcher({ ...options, onChange: update });
   }
 
   start(): void {
@@ -73,7 +73,7 @@ export class BgpSpeaker {
   /** Why this process would lose the sessions if it took over from the one that `lease` names; undefined if it would not. */
   takeOverProblem(lease: SpeakerLease | undefined): string | undefined {
     const sessions = parseBgpReport(lease?.meta.annotations[BGP_ANNOTATION], lease?.instance ?? "")?.sessions ?? [];
-    if (sessions.length === 0 || this.#peers.list().length > 0) return undefined;
+    if (sessions.length === 0 || this.#peers.list().length > 0) return describeLostPeer(this.#sessionPlan, sessions);
     return "the running speaker has BGP sessions, but this one sees no BGPPeer: allow it to list and watch bgppeers";
   }
 
@@ -95,24 +95,29 @@ export class BgpSpeaker {
     // Another process now acts for this node, and will announce the same routes.
     if (event.type === "handed-over" || event.type === "lost") void this.stop("restart");
     if (event.type === "leaving") void this.stop("withdraw");
-    if (event.type === "api-responded" && event.restored) this.#peers.retryNow();
-    if (event.type === "rollback") this.#peers.relist();
+    if (event.type === "api-responded" && event.restored) for (const one of this.#informers) one.retryNow();
+    if (event.type === "rollback") for (const one of this.#informers) one.relist();
   }
 
   /** Call it when the other watches are relisted because their connection seems dead. */
   relistIfStale(): void {
-    this.#peers.relistIfStale();
+    for (const one of this.#informers) one.relistIfStale();
   }
 
-  /** Call it regularly, because the kernel's default routes can change. */
-  pollGateways(): void {
-    if (this.#engine !== undefined && this.#readGateways().join() !== this.#gateways.join()) this.#scheduleUpdate();
+  /** Call it regularly, because nothing reports a changed default route or a granted permission. */
+  poll(): void {
+    for (const one of this.#passwords.informers) one.retryNow();
+    if (this.#readGateways().join() !== this.#gateways.join()) this.#scheduleUpdate();
   }
 
   /** Closes all sessions for good. Only the first call's mode counts. */
   stop(mode: "withdraw" | "restart"): Promise<void> {
     this.#stopped ??= this.#engine?.stop(mode) ?? Promise.resolve();
     return this.#stopped;
+  }
+
+  get #informers(): readonly Informer<unknown>[] {
+    return [this.#peers, ...this.#passwords.informers];
   }
 
   /** Returns whether the event can change the sessions or the routes. */
@@ -150,28 +155,32 @@ export class BgpSpeaker {
 
   #update(): void {
     // With incomplete caches, End-of-RIB would make a router drop routes that it kept during a restart.
-    if (!this.#holdsLease || !this.#isSynced || !this.#peers.synced || this.#stopped !== undefined) return;
+    if (!this.#isSynced || !this.#peers.synced || this.#stopped !== undefined) return;
+    // A successor plans its sessions while it waits for the Lease, so that it knows whether it can open them.
+    this.#planSessions();
+    if (!this.#holdsLease) return;
     const peers = this.#peers.list();
-    if (this.#engine === undefined && peers.length === 0 && this.#vips.size === 0) return;
+    if (this.#engine === undefined && (this.#passwords.isLoading || peers.length + this.#vips.size === 0)) return;
     this.#engine ??= this.#options.createEngine((sessions) => {
       this.#sessions = sessions;
       this.#publishReport();
     });
-    this.#gateways = this.#readGateways();
     const node = this.#node;
-    const { configs, impossible } = planSessions(
-      node.info === undefined ? [] : peers,
-      node.info?.labels ?? {},
-      this.#gateways,
-    );
+    const { configs } = this.#sessionPlan;
     const { routes, ...plan } = planRoutes({ node, peers, vips: [...this.#vips.values()], endpoints: this.#endpoints });
     this.#plan = plan;
-    this.#impossibleSessions = impossible;
     const bfdOf = (name: string) => peers.find(({ meta }) => meta.name === name)?.bfd;
     this.#engine.configure(
       configs.map((config) => ({ config, routes: routes.get(config.peer) ?? new Map(), bfd: bfdOf(config.peer) })),
     );
     this.#publishReport();
+  }
+
+  #planSessions(): void {
+    const { info } = this.#node;
+    const peers = this.#peers.list().filter(({ nodeSelector }) => info && matchesSelector(nodeSelector, info.labels));
+    this.#gateways = this.#readGateways();
+    this.#sessionPlan = planSessions({ peers, gateways: this.#gateways, passwords: this.#passwords.update(peers) });
   }
 
   /** Reads the kernel's routing tables only if a BGPPeer needs the default gateways. */
@@ -188,7 +197,10 @@ export class BgpSpeaker {
       instance: this.#options.instance,
       rank: rankOf(this.#node),
       selectors,
-      sessions: [...this.#sessions.map(({ announced: _, ...session }) => session), ...this.#impossibleSessions],
+      sessions: reportSessions(
+        this.#sessionPlan,
+        this.#sessions.map(({ announced: _, ...session }) => session),
+      ),
       announced: toRanges(ips),
     });
     if (report === this.#report) return;

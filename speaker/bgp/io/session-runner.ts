@@ -4,6 +4,7 @@ import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
+import { socketSetupFailure } from "../protocol/failures.ts";
 import { type InterfaceAddress, selectLocalAddresses } from "../protocol/local-addresses.ts";
 import { encodeMessage, type Message } from "../protocol/messages.ts";
 import {
@@ -87,7 +88,10 @@ export class SessionRunner {
   #run(effect: SessionEffect): void {
     switch (effect.type) {
       case "connect":
-        this.#connect();
+        this.#connect(this.config.password, () => this.#readAddresses());
+        break;
+      case "probe":
+        this.#connect(undefined, () => this.#step({ type: "probe-opened" }));
         break;
       case "read-addresses":
         this.#readAddresses();
@@ -109,20 +113,21 @@ export class SessionRunner {
     }
   }
 
-  #connect(): void {
+  #connect(password: string | undefined, onConnect: () => void): void {
     const onClose = (error: NodeJS.ErrnoException | undefined) => {
       this.#options.log.debug({ ...this.#labels, error }, "BGP connection failed or was closed");
       this.#step({ type: "closed", errorCode: error?.code });
     };
     try {
-      this.#connection = new TcpConnection(this.config.address, this.config.port, {
-        onConnect: () => this.#readAddresses(),
+      const options = { ...this.config, password };
+      this.#connection = new TcpConnection(options, {
+        onConnect,
         onData: (bytes) => this.#step({ type: "data", bytes }),
         onWritten: () => this.#step({ type: "written" }),
         onClose,
       });
     } catch (error) {
-      onClose(BerthError.from(error, "os"));
+      this.#step({ type: "failed", failure: socketSetupFailure(BerthError.from(error, "os").message) });
     }
   }
 

@@ -1,8 +1,12 @@
 /** One outgoing TCP connection to a router. */
 import { BoundSocket, Socket } from "node:net";
-import { checkSyscall, libc, SOL_SOCKET } from "../../sockets/libc.ts";
+import { addressBytes } from "../../sockets/bytes.ts";
+import { AF_INET6, checkSyscall, libc, SOL_SOCKET } from "../../sockets/libc.ts";
 
+const AF_INET = 2;
 const SO_BINDTODEVICE = 25;
+const IPPROTO_TCP = 6;
+const TCP_MD5SIG = 14;
 /** IPPROTO_IP with IP_TTL, and IPPROTO_IPV6 with IPV6_UNICAST_HOPS. */
 const TTL_OPTIONS = { 4: [0, 2], 6: [41, 16] } as const;
 /** Reaches routers several hops away, and satisfies those that check the TTL (RFC 5082). */
@@ -13,6 +17,14 @@ const READ_PAUSE_MS = 5;
 const CLOSE_TIMEOUT_MS = 500;
 /** Detects a dead router that has disabled BGP's hold timer. */
 const TCP_KEEPALIVE_MS = 30_000;
+
+export interface ConnectionOptions {
+  /** With a zone if it is link-local. */
+  readonly address: string;
+  readonly port: number;
+  /** See `SessionConfig.password`. */
+  readonly password: string | undefined;
+}
 
 /** None of these is called synchronously, or after `close`. */
 export interface ConnectionEvents {
@@ -29,7 +41,7 @@ export class TcpConnection {
   #events: ConnectionEvents | undefined;
 
   /** Throws if the socket cannot be created, for example on a node without IPv6. */
-  constructor(address: string, port: number, events: ConnectionEvents) {
+  constructor({ address, port, password }: ConnectionOptions, events: ConnectionEvents) {
     const [host = "", zone] = address.split("%");
     const buffer = new Uint8Array(READ_BUFFER_BYTES);
     const callback = (length: number) => {
@@ -40,7 +52,7 @@ export class TcpConnection {
     };
     this.#events = events;
     this.#socket = new Socket({
-      handle: createSocket(host.includes(":") ? 6 : 4, zone),
+      handle: createSocket(host, zone, password),
       onread: { buffer, callback },
       noDelay: true,
       keepAlive: true,
@@ -80,7 +92,8 @@ export class TcpConnection {
 }
 
 /** Sets the options that must apply to the SYN. The zone is one of them, because Node.js rejects some interface names. */
-function createSocket(family: 4 | 6, zone: string | undefined): BoundSocket {
+function createSocket(host: string, zone: string | undefined, password: string | undefined): BoundSocket {
+  const family = host.includes(":") ? 6 : 4;
   const socket = new BoundSocket({ host: family === 4 ? "0.0.0.0" : "::" });
   const setOption = (name: string, level: number, option: number, value: Uint8Array) =>
     checkSyscall(`setsockopt(${name})`, libc.setsockopt(socket.fd(), level, option, value, value.length));
@@ -88,9 +101,20 @@ function createSocket(family: 4 | 6, zone: string | undefined): BoundSocket {
     const [level, option] = TTL_OPTIONS[family];
     setOption("TTL", level, option, new Uint8Array(Int32Array.of(TTL).buffer));
     if (zone !== undefined) setOption("SO_BINDTODEVICE", SOL_SOCKET, SO_BINDTODEVICE, new TextEncoder().encode(zone));
+    if (password !== undefined) setOption("TCP_MD5SIG", IPPROTO_TCP, TCP_MD5SIG, encodeMd5Key(family, host, password));
     return socket;
   } catch (thrown) {
     socket.close();
     throw thrown;
   }
+}
+
+/** struct tcp_md5sig: the router's sockaddr in 128 bytes, the key's length at offset 130, and the key at 136. */
+function encodeMd5Key(family: 4 | 6, host: string, password: string): Uint8Array {
+  const bytes = Buffer.alloc(216);
+  bytes.writeUInt16LE(family === 4 ? AF_INET : AF_INET6, 0);
+  bytes.set(addressBytes(host, family === 4 ? 4 : 16), family === 4 ? 4 : 8);
+  bytes.writeUInt16LE(password.length, 130);
+  bytes.write(password, 136, "latin1");
+  return bytes;
 }

@@ -9,6 +9,8 @@ export const SESSION_DOWN_REASONS = [
   "Connecting",
   "Unreachable",
   "Refused",
+  "RouterHasNoPassword",
+  "TimeoutWithPassword",
   "ClosedByRouter",
   "WrongASN",
   "Notification",
@@ -46,15 +48,33 @@ export const BFD_DOWN: Failure = {
  * One message covers timeouts and routing errors, because they alternate when a host is down.
  * @param errorCode The socket's error, or undefined if the router closed the connection in the normal way.
  */
-export function socketFailure({ port }: SessionConfig, errorCode: string | undefined): Failure {
+export function socketFailure({ port, password }: SessionConfig, errorCode: string | undefined): Failure {
   if (errorCode === undefined || errorCode === "ECONNRESET" || errorCode === "EPIPE") return CLOSED_BY_ROUTER;
   if (errorCode === "ECONNREFUSED") {
     const remedy = "check that BGP is enabled on the router, and spec.port";
     return { reason: "Refused", message: `the router refuses connections to TCP port ${port}; ${remedy}` };
   }
-  const remedy = "check its address, the route to it and firewalls, and that it requires no BGP password";
+  const passwordCheck = password === undefined ? "requires no BGP password" : "has the same BGP password";
+  const remedy = `check its address, the route to it and firewalls, and that it ${passwordCheck}`;
   return { reason: "Unreachable", message: `the router does not respond on TCP port ${port}; ${remedy}` };
 }
+
+/** For example, the kernel lacks IPv6 or TCP MD5. */
+export function socketSetupFailure(cause: string): Failure {
+  return { reason: "Unreachable", message: `the node cannot create the socket: ${cause}` };
+}
+
+export const ROUTER_HAS_NO_PASSWORD: Failure = {
+  reason: "RouterHasNoPassword",
+  message:
+    "the router accepts this node's connections only without a password; set the password for this neighbour on the router, or remove spec.passwordSecret",
+};
+
+export const TIMEOUT_WITH_PASSWORD: Failure = {
+  reason: "TimeoutWithPassword",
+  message:
+    "the router responds neither with nor without the password; check that it has the same password as the Secret, that it is up, and that no firewall blocks BGP",
+};
 
 export function wrongAsn({ asn }: SessionConfig, routerAsn: number): Failure {
   return { reason: "WrongASN", message: `the router has AS ${routerAsn}, but spec.asn is ${asn}; correct one of them` };

@@ -12,7 +12,9 @@ import {
   HOLD_TIMER_EXPIRED,
   notificationFailure,
   protocolError,
+  ROUTER_HAS_NO_PASSWORD,
   socketFailure,
+  TIMEOUT_WITH_PASSWORD,
   wrongAsn,
 } from "./failures.ts";
 import type { LocalAddresses } from "./local-addresses.ts";
@@ -68,13 +70,16 @@ export type SessionInput =
   /** The kernel has accepted the messages of the last "send". */
   | { readonly type: "written" }
   | { readonly type: "closed"; readonly errorCode: string | undefined }
+  | { readonly type: "failed"; readonly failure: Failure }
+  | { readonly type: "probe-opened" }
   /** The BFD session with the router was up and has failed. */
   | { readonly type: "bfd-down" }
   | { readonly type: "tick" }
   | { readonly type: "stop"; readonly cause: StopCause };
 
 export type SessionEffect =
-  | { readonly type: "connect" | "read-addresses" }
+  /** "probe" connects without the password, and sends nothing. */
+  | { readonly type: "connect" | "probe" | "read-addresses" }
   | { readonly type: "send"; readonly messages: readonly Message[] }
   /** The connection must cause no further input. */
   | { readonly type: "close"; readonly notification: Message | undefined }
@@ -102,12 +107,14 @@ export interface SessionState {
   routes: Routes;
   /** The Restart State bit of RFC 4724, which tells the router not to wait for this node's End-of-RIB. */
   hasRestarted: boolean;
-  phase: "idle" | "connecting" | Connection;
+  phase: "idle" | "connecting" | "probing" | Connection;
   /** When the phase ends: the next attempt, the connect timeout, or the hold timer. */
   deadline: number;
   retryMs: number;
   failure: Failure;
   keepFailureUntil: number;
+  /** Consecutive connection attempts with a password that timed out. */
+  signedTimeouts: number;
 }
 
 interface Step {
@@ -127,6 +134,7 @@ export function createSession(config: SessionConfig, connectAt: number, hasResta
     retryMs: RETRY_MIN_MS,
     failure: CONNECTING,
     keepFailureUntil: 0,
+    signedTimeouts: 0,
   };
 }
 
@@ -174,7 +182,14 @@ function applyInput(step: Step, input: SessionInput): void {
       if (connection !== undefined) connection.isWriting = false;
       break;
     case "closed":
-      if (state.phase !== "idle") retry(step, socketFailure(state.config, input.errorCode));
+      if (state.phase === "probing") endProbe(step, socketFailure(state.config, input.errorCode));
+      else if (state.phase !== "idle") retry(step, socketFailure(state.config, input.errorCode));
+      break;
+    case "failed":
+      if (state.phase !== "idle") retry(step, input.failure);
+      break;
+    case "probe-opened":
+      if (state.phase === "probing") endProbe(step, ROUTER_HAS_NO_PASSWORD);
       break;
     case "bfd-down":
       if (connection !== undefined) retry(step, BFD_DOWN, { code: 6, subcode: CEASE_BFD_DOWN });
@@ -204,7 +219,8 @@ function runTimers(step: Step, connection: Connection | undefined): void {
       state.phase = "connecting";
       state.deadline = now + CONNECT_TIMEOUT_MS;
       effects.push({ type: "connect" });
-    } else if (state.phase === "connecting") retry(step, socketFailure(state.config, "ETIMEDOUT"));
+    } else if (state.phase === "connecting") onConnectTimeout(step);
+    else if (state.phase === "probing") endProbe(step, TIMEOUT_WITH_PASSWORD);
     else retry(step, HOLD_TIMER_EXPIRED, { code: 4, subcode: 0 });
     return;
   }
@@ -217,6 +233,28 @@ function runTimers(step: Step, connection: Connection | undefined): void {
     connection.readAddressesAt = now + ADDRESS_POLL_MS;
     effects.push({ type: "read-addresses" });
   }
+}
+
+/**
+ * Kernels silently drop segments with a wrong, missing or unexpected signature, so every password mistake is a timeout.
+ * After every second one, a connection without the password tells the mistakes apart. Its result stays until the next.
+ */
+function onConnectTimeout(step: Step): void {
+  const { state, now, effects } = step;
+  const timeouts = state.config.password === undefined ? 0 : state.signedTimeouts + 1;
+  retry(step, timeouts > 1 ? state.failure : socketFailure(state.config, "ETIMEDOUT"));
+  state.signedTimeouts = timeouts;
+  if (timeouts === 0 || timeouts % 2 === 1) return;
+  state.phase = "probing";
+  state.deadline = now + CONNECT_TIMEOUT_MS;
+  effects.push({ type: "probe" });
+}
+
+function endProbe(step: Step, failure: Failure): void {
+  close(step, undefined);
+  // A router that resets the connection has accepted it first.
+  step.state.failure = failure === CLOSED_BY_ROUTER ? ROUTER_HAS_NO_PASSWORD : failure;
+  step.state.deadline = step.now + RETRY_MIN_MS;
 }
 
 function sendOpen({ state, now, effects }: Step, local: LocalAddresses): void {
@@ -330,6 +368,7 @@ function retry(step: Step, failure: Failure, notification?: Notification): void 
   if (now - (establishedAt ?? now) >= RETRY_MAX_MS) state.retryMs = RETRY_MIN_MS;
   close(step, notification);
   state.deadline = now + state.retryMs;
+  state.signedTimeouts = 0;
   state.retryMs = Math.min(state.retryMs * 2, RETRY_MAX_MS);
   if (failure === CLOSED_BY_ROUTER && now < state.keepFailureUntil) return;
   state.failure = failure;

@@ -1,7 +1,7 @@
 /** Drives the speaker's BGP side with cluster events, and checks what it asks of the engine and what it reports. */
 import { describe, expect, test } from "@jest/globals";
 import { formatRange } from "../../../lib/address/range.ts";
-import { errorFromStatus } from "../../../lib/kube/errors.ts";
+import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import { BGP_ANNOTATION, parseBgpReport } from "../../../lib/model/bgp/report.ts";
 import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
@@ -37,6 +37,7 @@ const nextUpdate = () => new Promise((resolve) => setImmediate(resolve));
 /** The BGP side of the speaker on n1, with a recording engine. */
 class Harness {
   readonly api = new FakeApi();
+  readonly time = new FakeTime();
   readonly speaker: BgpSpeaker;
   readonly stops: string[] = [];
   gateways: readonly string[] = [];
@@ -46,12 +47,13 @@ class Harness {
   setSessions: (sessions: readonly SessionStatus[]) => void = () => {};
 
   constructor(strictExcludeLabel = false) {
-    const time = new FakeTime();
+    const { time } = this;
     this.speaker = new BgpSpeaker({
       node: "n1",
       instance: "i1",
       strictExcludeLabel,
       api: this.api,
+      namespace: "berth-system",
       deps: { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time },
       createEngine: (onChange) => {
         this.setSessions = onChange;
@@ -195,7 +197,7 @@ describe("sessions", () => {
     const reasons = parseBgpReport(harness.report, "i1")?.sessions.map(({ peer, reason }) => `${peer} ${reason}`);
     expect(reasons).toEqual(["copy DuplicatePeer", "gateway NoGateway"]);
     harness.gateways = ["10.0.0.254"];
-    harness.speaker.pollGateways();
+    harness.speaker.poll();
     await nextUpdate();
     expect(harness.sessions).toEqual(["a 10.0.0.1", "gateway 10.0.0.254"]);
   });
@@ -270,5 +272,111 @@ describe("the report", () => {
     expect(forbidden.speaker.takeOverProblem(lease)).toContain("list and watch bgppeers");
     expect(forbidden.speaker.takeOverProblem(undefined)).toBeUndefined();
     expect(allowed.speaker.takeOverProblem(lease)).toBeUndefined();
+  });
+});
+
+describe("passwords", () => {
+  const signed = peer("tor", { passwordSecret: "md5" });
+  const plain = peer("plain", { addresses: ["10.0.0.2"] });
+  const forbidden = errorFromStatus(403, undefined);
+  const secret = (password: string | undefined, resourceVersion = "1") => ({
+    metadata: { name: "md5", namespace: "berth-system", resourceVersion },
+    data: password === undefined ? {} : { password: Buffer.from(password).toString("base64") },
+  });
+  const list = (...items: Json[]) => ({ metadata: { resourceVersion: "1" }, items });
+  const passwordsOf = ({ desired }: Harness) => desired?.map(({ config }) => config.password);
+  const reportOf = ({ report }: Harness) => parseBgpReport(report, "i1")?.sessions.find(({ peer }) => peer === "tor");
+
+  async function start(...peers: Json[]): Promise<Harness> {
+    const harness = new Harness();
+    await harness.start(peers);
+    return harness;
+  }
+
+  /** Answers the latest list request, and waits for the update that follows. */
+  async function respond({ api }: Harness, response: Json | KubeError): Promise<void> {
+    await (response instanceof KubeError ? api.last.refuse(response) : api.last.answer(response));
+    await nextUpdate();
+  }
+
+  async function establish(): Promise<Harness> {
+    const harness = await start(signed);
+    await respond(harness, list(secret("s3cret")));
+    const session = { peer: "tor", address: "10.0.0.1", isEstablished: true, reason: "", message: "" };
+    harness.setSessions([{ ...session, announced: new Set() }]);
+    return harness;
+  }
+
+  test("only this node's Secrets are read, before any session opens, and without the line break", async () => {
+    const elsewhere = peer("rack-b", { passwordSecret: "other", nodeSelector: { matchLabels: { rack: "b" } } });
+    const harness = await start(plain, signed, elsewhere);
+    expect(harness.api.calls.slice(1)).toMatchObject([
+      { path: "/api/v1/namespaces/berth-system/secrets", options: { query: { fieldSelector: "metadata.name=md5" } } },
+    ]);
+    expect(harness.desired).toBeUndefined();
+    await respond(harness, list(secret(`${"x".repeat(80)}\n`)));
+    expect(passwordsOf(harness)).toEqual([undefined, "x".repeat(80)]);
+    harness.api.watches[0]?.handlers.onEvent("DELETED", signed);
+    await nextUpdate();
+    expect(harness.api.watches[1]).toMatchObject({ query: { fieldSelector: "metadata.name=md5" }, closed: true });
+  });
+
+  test("a slow Secret delays the other peers by two seconds", async () => {
+    const harness = await start(plain, signed);
+    await harness.time.advance(2_000);
+    expect([harness.sessions, reportOf(harness)?.reason]).toEqual([["plain 10.0.0.2"], "Connecting"]);
+  });
+
+  test.each([
+    ["SecretForbidden", forbidden, "--resource-name=md5"],
+    ["SecretUnavailable", errorFromStatus(500, undefined), "berth-system/md5"],
+    ["SecretNotFound", list(), "create secret generic md5"],
+    ["SecretInvalid", list(secret(undefined)), 'no key "password"'],
+    ["SecretInvalid", list(secret("\n")), "empty"],
+    ["SecretInvalid", list(secret("ä".repeat(41))), "longer than 80 bytes"],
+  ])("%s opens no session (case %#)", async (reason, response, text) => {
+    const harness = await start(plain, signed);
+    await respond(harness, response);
+    expect(harness.sessions).toEqual(["plain 10.0.0.2"]);
+    expect(reportOf(harness)).toMatchObject({ reason, message: expect.stringContaining(text) });
+  });
+
+  test("a new permission takes effect at the next poll", async () => {
+    const harness = await start(signed);
+    await respond(harness, forbidden);
+    harness.speaker.poll();
+    await respond(harness, list(secret("s3cret")));
+    expect(passwordsOf(harness)).toEqual(["s3cret"]);
+  });
+
+  test.each([
+    ["a deleted Secret", list(), /last known password.*does not exist/],
+    ["a lost permission", forbidden, /last known password.*may not read/],
+    ["an API outage", errorFromStatus(503, undefined), /^$/],
+  ])("the session keeps its password after %s, and follows a later change", async (_, response, warning) => {
+    const harness = await establish();
+    harness.speaker.relistIfStale();
+    await respond(harness, response);
+    expect(passwordsOf(harness)).toEqual(["s3cret"]);
+    expect(reportOf(harness)).toMatchObject({ isEstablished: true, message: expect.stringMatching(warning) });
+    expect(harness.report).not.toContain("s3cret");
+    harness.speaker.relistIfStale();
+    await respond(harness, list(secret("changed", "2")));
+    expect([passwordsOf(harness), reportOf(harness)?.message]).toEqual([["changed"], ""]);
+  });
+
+  test("a successor takes over an established session only once it has the password", async () => {
+    const metadata = { name: "berth-speaker-n1", annotations: { [BGP_ANNOTATION]: (await establish()).report } };
+    const lease = parseSpeakerLease({ metadata, spec: { holderIdentity: "i1" } });
+    const successor = new Harness();
+    await successor.listPeers([signed]);
+    successor.speaker.onWatchEvent({ type: "node", name: "n1", node: HEALTHY });
+    successor.speaker.onWatchEvent({ type: "synced" });
+    await nextUpdate();
+    await respond(successor, forbidden);
+    expect(successor.speaker.takeOverProblem(lease)).toContain("may not read Secret berth-system/md5");
+    successor.speaker.poll();
+    await respond(successor, list(secret("s3cret")));
+    expect([successor.speaker.takeOverProblem(lease), successor.desired]).toEqual([undefined, undefined]);
   });
 });

@@ -90,6 +90,7 @@ export class SimulatedSession {
   /** The messages of the current connection. */
   sent: Message[] = [];
   readonly connectTimes: number[] = [];
+  probes = 0;
   /** For each closed connection, its NOTIFICATION's body in hex, or "". */
   readonly closes: string[] = [];
   isRouterReading = true;
@@ -109,6 +110,7 @@ export class SimulatedSession {
     this.wakeAt = wakeAt;
     for (const effect of effects) {
       if (effect.type === "connect") this.connectTimes.push(this.now);
+      if (effect.type === "probe") this.probes++;
       if (effect.type === "send") this.sent.push(...effect.messages);
       if (effect.type === "close") this.closes.push(toHex(effect.notification?.body ?? new Uint8Array()));
     }

@@ -138,6 +138,28 @@ describe("the status", () => {
     expect(session.step({ type: "closed", errorCode: "EHOSTUNREACH" }).status).toEqual(status);
   });
 
+  test.each([
+    ["RouterHasNoPassword", { type: "probe-opened" }],
+    ["Refused", { type: "closed", errorCode: "ECONNREFUSED" }],
+    ["TimeoutWithPassword", undefined],
+  ] as const)("stays %s between probes without the password, which send nothing", (reason, outcome) => {
+    const session = new SimulatedSession([], { password: "secret" });
+    const reasons = new Set<string>();
+    while (session.probes < 4) {
+      if (session.attempt().state.phase === "probing" && outcome !== undefined) session.step(outcome);
+      if (session.connectTimes.length > 2) reasons.add(session.status.reason);
+    }
+    expect([[...reasons], session.connectTimes.length, session.sent]).toEqual([[reason], 8, []]);
+  });
+
+  test("needs no probe without a password, or if the router's host is unreachable", () => {
+    const signed = new SimulatedSession([], { password: "secret" });
+    for (let count = 0; count < 4; count++)
+      signed.attempt().step({ type: "closed", errorCode: "EHOSTUNREACH" }).attempt().attempt();
+    expect([signed.probes, signed.status.reason]).toEqual([0, "Unreachable"]);
+    expect(new SimulatedSession().advance(120_000).probes).toBe(0);
+  });
+
   test("treats a reset during the handshake like any other close", () => {
     const session = new SimulatedSession().attempt().step({ type: "closed", errorCode: "ECONNRESET" });
     expect(session.status.reason).toBe("ClosedByRouter");
