@@ -1,8 +1,6 @@
 /** UDP sockets with options that node:dgram lacks. */
 import { createSocket, type Socket } from "node:dgram";
-import { ipToBytes, parseIp } from "../../lib/address/ip.ts";
-import { BerthError } from "../../lib/runtime/errors.ts";
-import { write16 } from "./bytes.ts";
+import { addressBytes, write16 } from "./bytes.ts";
 import {
   AF_INET6,
   checkSyscall,
@@ -22,10 +20,13 @@ const EADDRINUSE = 98;
 const TTL_MAX = 255;
 /** SKF_NET_OFF: a socket filter reads the IP header at this offset. */
 const IP_HEADER = -0x10_0000;
-/** The offsets are those of the address in the sockaddr, and of the TTL or hop limit in the IP header. */
+/**
+ * The offsets are those of the address in the sockaddr, and of the TTL or hop limit in the IP header. The option is
+ * IP_TTL or IPV6_UNICAST_HOPS with its level. Node.js's `setTTL` would set IP_TTL in both families here.
+ */
 const FAMILIES = {
-  4: { type: "udp4", domain: 2, addressOffset: 4, ttlOffset: 8 },
-  6: { type: "udp6", domain: AF_INET6, addressOffset: 8, ttlOffset: 7 },
+  4: { type: "udp4", domain: 2, bytes: 4, addressOffset: 4, ttlOffset: 8, ttlOption: [0, 2] },
+  6: { type: "udp6", domain: AF_INET6, bytes: 16, addressOffset: 8, ttlOffset: 7, ttlOption: [41, 16] },
 } as const;
 
 export interface UdpOptions {
@@ -40,20 +41,16 @@ export interface UdpOptions {
 /** Opens a socket that sends with TTL 255. Throws BerthError `os`, for example if no port is free. */
 export function openUdpSocket({ address, ports: [first, last], isSingleHop }: UdpOptions): UdpSocket {
   const [host = "", zone] = address.split("%");
-  const ip = parseIp(host);
-  if (!ip.ok) throw new BerthError("os", ip.reason);
-  const { type, domain, addressOffset, ttlOffset } = FAMILIES[ip.value.family];
+  const { type, domain, bytes, addressOffset, ttlOffset, ttlOption } = FAMILIES[host.includes(":") ? 6 : 4];
   const fd = checkSyscall("socket", libc.socket(domain, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   try {
+    setOption(fd, "TTL", ttlOption, new Uint8Array(Int32Array.of(TTL_MAX).buffer));
     if (isSingleHop) attachTtlFilter(fd, ttlOffset);
-    if (zone !== undefined) {
-      const name = new TextEncoder().encode(zone);
-      checkSyscall("SO_BINDTODEVICE", libc.setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length));
-    }
+    if (zone !== undefined) setOption(fd, "SO_BINDTODEVICE", [SOL_SOCKET, SO_BINDTODEVICE], Buffer.from(zone));
     // The size of a sockaddr_in6. The kernel ignores what follows a sockaddr_in.
     const sockaddr = new Uint8Array(28);
     sockaddr[0] = domain;
-    sockaddr.set(ipToBytes(ip.value), addressOffset);
+    sockaddr.set(addressBytes(host, bytes), addressOffset);
     for (let port = first; ; port++) {
       write16(sockaddr, 2, port);
       const result = libc.bind(fd, sockaddr, sockaddr.length);
@@ -65,9 +62,11 @@ export function openUdpSocket({ address, ports: [first, last], isSingleHop }: Ud
     libc.close(fd);
     throw thrown;
   }
-  const socket = createSocket(type).bind({ fd });
-  socket.setTTL(TTL_MAX);
-  return socket;
+  return createSocket(type).bind({ fd });
+}
+
+function setOption(fd: number, name: string, [level, option]: readonly [number, number], value: Uint8Array): void {
+  checkSyscall(`setsockopt(${name})`, libc.setsockopt(fd, level, option, value, value.length));
 }
 
 /** A filter is needed because IP_MINTTL has no effect on UDP. */
@@ -84,5 +83,5 @@ function attachTtlFilter(fd: number, ttlOffset: number): void {
   const instructions = new Uint8Array(program.buffer);
   // struct sock_fprog { u16 len; struct sock_filter *filter; }
   const fprog = new Uint8Array(BigUint64Array.of(BigInt(program.length / 2), pointerTo(instructions)).buffer);
-  checkSyscall("SO_ATTACH_FILTER", libc.setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, fprog.length));
+  setOption(fd, "SO_ATTACH_FILTER", [SOL_SOCKET, SO_ATTACH_FILTER], fprog);
 }

@@ -17,7 +17,7 @@ import type { RunnerOptions, SessionRunner } from "../session-runner.ts";
 const SYNC_INTERVAL_MS = 1_000;
 const WARNING_DELAY_MS = 5_000;
 /** A worker that keeps dying is started at most this often. */
-const RESTART_INTERVAL_MS = 10_000;
+const RESTART_INTERVAL_MS = 5_000;
 const EXIT_TIMEOUT_MS = 500;
 
 type MonitorOptions = Pick<RunnerOptions, "clock" | "log" | "onChange">;
