@@ -1,69 +1,111 @@
 /**
- * Applies the Helm chart's `pools` value. The pools cannot be templates, because Helm rejects objects whose CRD is in the
- * same release. They cannot be hook objects either, because Helm deletes and recreates those on every upgrade.
+ * Applies the Helm chart's `pools` and `bgp.peers` values. The objects cannot be templates, because Helm rejects objects
+ * whose CRD is in the same release. They cannot be hook objects either, because Helm deletes and recreates those on every
+ * upgrade.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import { asText, fields, items, type Json, type JsonObject, parseMeta } from "../../lib/model/decode.ts";
+import { asObject, asText, fields, items, type Json, type JsonObject, parseMeta } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { compilePool, isFatal } from "../pools/pool-config.ts";
 
-/** Marks a pool as the chart's. The value is the pool's name, so a copy under another name is not the chart's. */
-const CHART_POOL_ANNOTATION = "berth.dev/helm-pool";
-const POOLS_PATH = apiPath(API_VERSION, "ippools");
-
 const APPLY_QUERY = { fieldManager: "berth-chart", force: "true", fieldValidation: "Strict" };
 
-interface ChartPool {
+/** Each value is a list of specs with a `name`. If it is undefined, no object of that kind changes. */
+export type ChartValues = Readonly<Record<"pools" | "bgp.peers", Json | undefined>>;
+
+interface Resource {
+  readonly value: keyof ChartValues;
+  readonly kind: string;
+  readonly plural: string;
+  /** Marks an object as the chart's. The value is the object's name, so a copy under another name is not the chart's. */
+  readonly annotation: string;
+  /** Runs the controller's checks that the CRD cannot express. */
+  readonly check?: (object: Json) => readonly string[];
+}
+
+/** BGPPeers come first, so that a new pool finds those that it names. */
+const RESOURCES: readonly Resource[] = [
+  { value: "bgp.peers", kind: "BGPPeer", plural: "bgppeers", annotation: "berth.dev/helm-peer" },
+  { value: "pools", kind: "IPPool", plural: "ippools", annotation: "berth.dev/helm-pool", check: checkPool },
+];
+
+/** The spec fields for which an empty object enables a feature. */
+const OBJECT_FIELDS: ReadonlySet<string> = new Set(["bgp", "l2", "bfd"]);
+
+interface Entry {
+  readonly resource: Resource;
+  readonly index: number;
   readonly name: string;
   readonly spec: JsonObject;
 }
 
 /**
- * Applies the listed pools, then deletes the chart's pools that are no longer listed. If any entry is invalid, rejects
- * with "bad-config" and changes nothing.
- * @param value The `pools` value: a list of IPPool specs, each with a `name`.
+ * Applies the listed objects, then deletes the chart's objects that are no longer listed. If any entry is invalid,
+ * rejects with "bad-config" and changes nothing.
  */
-export async function syncChartPools(api: KubeApi, value: Json, printLine: (line: string) => void): Promise<void> {
-  const pools = items(value).map(parseEntry);
-  const names = pools.map(({ name }) => name);
+export async function syncChartValues(
+  api: KubeApi,
+  values: ChartValues,
+  printLine: (line: string) => void,
+): Promise<void> {
+  const resources = RESOURCES.filter(({ value }) => values[value] !== undefined);
+  const entries = resources.flatMap((resource) =>
+    items(values[resource.value]).map((raw, index) => ({ resource, index, ...parseEntry(raw) })),
+  );
+  const find = (resource: Resource, name: string) =>
+    entries.find((entry) => entry.resource === resource && entry.name === name);
   const problems: string[] = [];
-  for (const [index, pool] of pools.entries()) {
-    const isRepeated = names.indexOf(pool.name) < index;
-    const found = isRepeated ? ["name: already used. Give each pool its own name"] : await findProblems(api, pool);
-    problems.push(...found.map((problem) => `pools[${index}] (${pool.name}): ${problem}`));
+  for (const entry of entries) {
+    const { resource, index, name } = entry;
+    const isRepeated = find(resource, name) !== entry;
+    const found = isRepeated ? ["name: already used. Give each entry its own name"] : await findProblems(api, entry);
+    problems.push(...found.map((problem) => `${resource.value}[${index}] (${name}): ${problem}`));
   }
-  if (problems.length > 0)
-    throw new BerthError("bad-config", `invalid chart value. No IPPool was changed.\n${problems.join("\n")}`);
+  if (problems.length > 0) {
+    const kinds = resources.map(({ kind }) => kind).join(" or ");
+    throw new BerthError("bad-config", `invalid chart value. No ${kinds} was changed.\n${problems.join("\n")}`);
+  }
   // Applying comes first, so that the addresses of a renamed pool are in some pool at all times.
-  for (const pool of pools) {
-    await applyPool(api, pool, APPLY_QUERY);
-    printLine(`ippool/${pool.name} applied`);
+  for (const entry of entries) {
+    await applyEntry(api, entry, APPLY_QUERY);
+    printLine(`${entry.resource.kind.toLowerCase()}/${entry.name} applied`);
   }
-  const existing = items(fields(await api.get(POOLS_PATH))["items"]).flatMap((raw) => parseMeta(raw) ?? []);
-  for (const { name, uid, annotations } of existing) {
-    if (annotations[CHART_POOL_ANNOTATION] !== name || names.includes(name)) continue;
-    await api.delete(poolPath(name), { apiVersion: "v1", kind: "DeleteOptions", preconditions: { uid } });
-    printLine(`ippool/${name} deleted`);
+  for (const resource of resources) {
+    const list = fields(await api.get(apiPath(API_VERSION, resource.plural)));
+    for (const { name, uid, annotations } of items(list["items"]).flatMap((raw) => parseMeta(raw) ?? [])) {
+      if (annotations[resource.annotation] !== name || find(resource, name) !== undefined) continue;
+      const options = { apiVersion: "v1", kind: "DeleteOptions", preconditions: { uid } };
+      await api.delete(apiPath(API_VERSION, resource.plural, { name }), options);
+      printLine(`${resource.kind.toLowerCase()}/${name} deleted`);
+    }
   }
 }
 
-function parseEntry(entry: Json): ChartPool {
-  const { name, ...spec } = fields(entry);
-  // `--set pools[0].addresses=RANGE` gives a string instead of a list.
-  const addresses = typeof spec["addresses"] === "string" ? [spec["addresses"]] : spec["addresses"];
-  const definedFields = Object.entries({ ...spec, addresses }).filter(([, field]) => field !== null);
-  return { name: asText(name) ?? "", spec: Object.fromEntries(definedFields) };
+function parseEntry(raw: Json): Pick<Entry, "name" | "spec"> {
+  const { name, ...spec } = fields(raw);
+  const definedFields = Object.entries(spec).filter(([, field]) => field !== null);
+  return { name: asText(name) ?? "", spec: correctSetSyntax(Object.fromEntries(definedFields)) };
 }
 
-/** Asks the API server to validate the pool, then runs the controller's checks that the CRD cannot express. */
-async function findProblems(api: KubeApi, pool: ChartPool): Promise<readonly string[]> {
+/** Helm's `--set` turns `addresses=RANGE` into a string, and `KEY={}` into a list with one empty string. */
+function correctSetSyntax(object: JsonObject): JsonObject {
+  const correct = (key: string, value: Json): Json => {
+    if (key === "addresses" && typeof value === "string") return [value];
+    if (JSON.stringify(value) === '[""]') return OBJECT_FIELDS.has(key) ? {} : key === "peers" ? [] : value;
+    const nested = asObject(value);
+    return key === "bgp" && nested !== undefined ? correctSetSyntax(nested) : value;
+  };
+  return Object.fromEntries(Object.entries(object).map(([key, value = null]) => [key, correct(key, value)]));
+}
+
+/** Has the API server validate the object without storing it. */
+async function findProblems(api: KubeApi, entry: Entry): Promise<readonly string[]> {
   try {
-    const parsed = parseIPPool(await applyPool(api, pool, { ...APPLY_QUERY, dryRun: "All" }));
-    const problems = parsed === undefined ? [] : compilePool(pool.name, parsed).problems;
-    return problems.filter(({ reason }) => isFatal(reason)).map(({ message }) => message);
+    const object = await applyEntry(api, entry, { ...APPLY_QUERY, dryRun: "All" });
+    return entry.resource.check?.(object) ?? [];
   } catch (thrown) {
     const { code, message } = BerthError.from(thrown);
     if (code !== "api-refused") throw thrown;
@@ -71,11 +113,15 @@ async function findProblems(api: KubeApi, pool: ChartPool): Promise<readonly str
   }
 }
 
-function applyPool(api: KubeApi, { name, spec }: ChartPool, query: Readonly<Record<string, string>>): Promise<Json> {
-  const metadata = { name, annotations: { [CHART_POOL_ANNOTATION]: name } };
-  return api.patch(poolPath(name), "apply", { apiVersion: API_VERSION, kind: "IPPool", metadata, spec }, { query });
+function checkPool(object: Json): readonly string[] {
+  const pool = parseIPPool(object);
+  const problems = pool === undefined ? [] : compilePool(pool.meta.name, pool).problems;
+  return problems.filter(({ reason }) => isFatal(reason)).map(({ message }) => message);
 }
 
-function poolPath(name: string): string {
-  return apiPath(API_VERSION, "ippools", { name });
+function applyEntry(api: KubeApi, entry: Entry, query: Readonly<Record<string, string>>): Promise<Json> {
+  const { resource, name, spec } = entry;
+  const metadata = { name, annotations: { [resource.annotation]: name } };
+  const object = { apiVersion: API_VERSION, kind: resource.kind, metadata, spec };
+  return api.patch(apiPath(API_VERSION, resource.plural, { name }), "apply", object, { query });
 }

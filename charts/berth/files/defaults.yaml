@@ -8,6 +8,16 @@
 # A pool that you remove from the list is deleted. If the value is unset, the chart changes no pool.
 pools: null
 
+bgp:
+  # The BGPPeers to apply, by the same rules as pools. The nodes announce the pools that have `bgp: {}` to them:
+  #   peers:
+  #     - name: router
+  #       asn: 64500
+  #       addresses: [192.168.1.1]
+  peers: null
+  # The names of the Secrets in Berth's namespace that the speakers may read, for a BGPPeer's passwordSecret.
+  passwordSecrets: []
+
 # The namespace that Berth runs in. Defaults to berth-system, whatever `helm -n` says. It cannot be changed later.
 namespaceOverride: ""
 
@@ -50,7 +60,7 @@ controller:
   podDisruptionBudget:
     enabled: false
 
-# The speaker runs on every node and announces addresses by ARP and NDP.
+# The speaker runs on every node and announces addresses by ARP and NDP, or by BGP.
 speaker:
   logLevel: info
   # If a node's default gateway stops replying, hand its addresses over to a node whose gateway replies.
@@ -106,5 +116,5 @@ crds:
   # Install the CRDs. If false, install them yourself before the chart. Changing this to false later deletes them, as an
   # uninstall does.
   enabled: true
-  # Keep the CRDs on uninstall, and with them all IPPools and assigned addresses.
+  # Keep the CRDs on uninstall, and with them all IPPools, BGPPeers and assigned addresses.
   keep: false

@@ -1,5 +1,5 @@
 {{- /*
-Renders the hook Job that applies the `pools` value (see controller/chart-pools/sync.ts), and its permissions.
+Renders the hook Job that applies `pools` and `bgp.peers` (see controller/chart-pools/sync.ts), and its permissions.
 Arguments: pod (the controller's pod template, whose image, placement and security settings the Job shares), root.
 */ -}}
 {{- define "berth.poolsJob" }}
@@ -8,9 +8,12 @@ Arguments: pod (the controller's pod template, whose image, placement and securi
 {{- $template := deepCopy .pod }}
 {{- $pod := $template.spec }}
 {{- $container := pick (first $pod.containers) "image" "imagePullPolicy" "env" "resources" "securityContext" "terminationMessagePolicy" }}
+{{- $env := $container.env }}
+{{- range $name, $value := dict "BERTH_POOLS" .root.Values.pools "BERTH_BGP_PEERS" .root.Values.bgp.peers }}
 {{- /* "$$" keeps Kubernetes from expanding $(NAME) in the value. */}}
-{{- $pools := dict "name" "BERTH_POOLS" "value" (toJson .root.Values.pools | replace "$" "$$") }}
-{{- $_ := mustMergeOverwrite $container (dict "name" "pools" "command" (list "/usr/local/bin/node" "/app/chart-pools.js") "env" (append $container.env $pools)) }}
+{{- if kindIs "slice" $value }}{{ $env = append $env (dict "name" $name "value" (toJson $value | replace "$" "$$")) }}{{ end }}
+{{- end }}
+{{- $_ := mustMergeOverwrite $container (dict "name" "pools" "command" (list "/usr/local/bin/node" "/app/chart-pools.js") "env" $env) }}
 {{- $_ := mustMergeOverwrite $pod (dict "serviceAccountName" "berth-pools" "restartPolicy" "Never" "containers" (list $container)) }}
 {{- /* A rule that keeps the controllers apart could leave no node for the Job. */}}
 {{- $_ := unset $pod.affinity "podAntiAffinity" }}
@@ -31,7 +34,7 @@ metadata:
   labels: {{ toJson $labels }}
 rules:
   - apiGroups: [berth.dev]
-    resources: [ippools]
+    resources: [ippools{{ if kindIs "slice" .root.Values.bgp.peers }}, bgppeers{{ end }}]
     verbs: [list, create, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -54,7 +57,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
-  # The program retries by itself, except for invalid pools.
+  # The program retries by itself, except for invalid entries.
   backoffLimit: 0
   # Keep a failed Job and its log for a day.
   ttlSecondsAfterFinished: 86400

@@ -15,7 +15,7 @@
   "BERTH_PROBE_FREE_ADDRESSES" (ternary "false" "" (not $values.controller.probeFreeAddresses))
   "BERTH_UI" $values.controller.ui }}
 {{- include "berth.workload" (dict "object" $object "values" $values.controller "env" $env "root" $) }}
-{{- if kindIs "slice" $values.pools }}
+{{- if or (kindIs "slice" $values.pools) (kindIs "slice" $values.bgp.peers) }}
 {{- include "berth.poolsJob" (dict "pod" $object.spec.template "root" $) }}
 {{- end }}
 {{- else if eq $kind "DaemonSet" }}

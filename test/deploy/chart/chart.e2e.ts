@@ -42,6 +42,13 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
     "Job berth-pools: new",
     "ServiceAccount berth-pools: new",
   ],
+  "bgp.peers[0].name=a,bgp.peers[0].asn=1": [
+    "ClusterRole berth-pools: new",
+    "ClusterRoleBinding berth-pools: new",
+    "Job berth-pools: new",
+    "ServiceAccount berth-pools: new",
+  ],
+  "bgp.passwordSecrets[0]=a": ["Role berth-speaker-bgp-passwords: new", "RoleBinding berth-speaker-bgp-passwords: new"],
   "speaker.probePort=17474": [
     "speaker container.livenessProbe.httpGet.port: 17474",
     "speaker container.readinessProbe.httpGet.port: 17474",
@@ -97,6 +104,7 @@ const effects = Object.entries(EFFECTS).flatMap(([set, changes]) =>
 const OWN = /^(networkpolicies\.|prometheus\.|namespaceOverride$)/;
 const valuePaths = leavesOf(load(readFileSync(join(chartPath, "values.yaml"), "utf8"))).map(([path]) => path);
 const ALL_OBJECTS = [
+  "bgp.passwordSecrets[0]=a",
   "pools[0].name=a,pools[0].addresses[0]=10.0.0.1",
   "controller.podDisruptionBudget.enabled=true",
   "networkpolicies.enabled=true",
@@ -243,6 +251,29 @@ describe("the chart", () => {
     });
   });
 
+  test("the Job gets only the lists that are set, with their empty objects and large numbers", async () => {
+    const envOf = async (values: string) =>
+      leavesOf((await render([], "--set-json", values))["Job berth-pools"]).filter(([path]) =>
+        /^env.BERTH_(POOLS|BGP_PEERS)$/.test(path),
+      );
+    const peers = '[{"asn":4200000000,"bfd":{},"name":"a"}]';
+    expect(await envOf(`bgp.peers=${peers}`)).toEqual([["env.BERTH_BGP_PEERS", peers]]);
+    const pools = '[{"addresses":["10.0.0.1"],"bgp":{},"l2":{},"name":"a"}]';
+    expect(await envOf(`pools=${pools}`)).toEqual([["env.BERTH_POOLS", pools]]);
+  });
+
+  test("the speakers may read only the listed Secrets", async () => {
+    const objects = await render(["bgp.passwordSecrets={a,b}"]);
+    expect(objects["Role berth-speaker-bgp-passwords"]).toMatchObject({
+      metadata: { namespace: "berth-system" },
+      rules: [{ resources: ["secrets"], resourceNames: ["a", "b"], verbs: ["get", "list", "watch"] }],
+    });
+    expect(objects["RoleBinding berth-speaker-bgp-passwords"]).toMatchObject({
+      roleRef: { kind: "Role", name: "berth-speaker-bgp-passwords" },
+      subjects: [{ name: "berth-speaker", namespace: "berth-system" }],
+    });
+  });
+
   test("the Flux, k3s and Argo CD examples in the manual have values that the chart accepts", async () => {
     const page = readFileSync(join(chartPath, "../../docs/install.md"), "utf8");
     const examples = [...page.matchAll(/^ +(pools: .*)$/gm)].map(([, line = ""]) => JSON.stringify(load(line)));
@@ -275,6 +306,8 @@ describe("the chart", () => {
     { set: "loadBalancerClass=metallb", says: ["/loadBalancerClass", "'berth.dev/l2'"] },
     { set: "controller.replicas=-1", says: ["/controller/replicas", "want 0"] },
     { set: "pools[0].name=default", says: ["/pools/0", "'addresses'"] },
+    { set: "bgp.peers[0].name=router", says: ["/bgp/peers/0", "'asn'"] },
+    { set: "bgp.passwordSecrets={}", says: ["/bgp/passwordSecrets/0", "pattern"] },
     { set: "namespaceOverride=My_LB", says: ["/namespaceOverride", "My_LB"] },
     { set: "speaker.announceEvery=often", says: ["/speaker/announceEvery", "want integer"] },
     { set: "crds.keep=yes", says: ["/crds/keep", "want boolean"] },

@@ -1,0 +1,74 @@
+import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { chartPath } from "../lab/addons/helm.ts";
+import { Router } from "../lab/addons/routers.ts";
+import { berthNamespace } from "./berth.ts";
+import { ALL_NODES, documented, ROUTER_HOSTS } from "./bgp-network.ts";
+import { HelmRelease } from "./helm-release.ts";
+
+/** Goes from an empty cluster to routes in FRR with one Helm command, then edits the BGP values. */
+
+const ADDRESS = "10.50.0.1";
+const POOL = `--set=pools[0].name=routed,pools[0].addresses=${ADDRESS}`;
+const PEER = "--set=bgp.peers[0].name=router,bgp.peers[0].asn=64500";
+
+describe("the chart with BGP", () => {
+  let release: HelmRelease;
+  let router: Router;
+
+  const args = (verb: string, ...values: readonly string[]) => [verb, "berth", chartPath, ...values];
+  const upgrade = (...values: readonly string[]) => release.run(...args("upgrade", ...values));
+  const field = (object: string, path: string) => release.berth.kubectl("get", object, "-o", `jsonpath={${path}}`);
+  const peerNames = () => field("bgpp", ".items[*].metadata.name");
+
+  beforeAll(async () => {
+    release = await HelmRelease.prepare("helm-bgp", 4);
+    const { lab } = release.berth;
+    const { name, namespace } = lab.host(ROUTER_HOSTS.frr);
+    const spawn = (argv: readonly string[]) => lab.spawn(name, argv);
+    router = await Router.start({ kind: "frr", namespace, config: documented("frr"), spawn });
+  }, 1_500_000);
+
+  afterAll(async () => {
+    await router.stop();
+    await release.finish();
+  }, 300_000);
+
+  test("one command with a pool and a peer gives the router a route through every node", async () => {
+    const { lab } = release.berth;
+    const notes = await release.run(...args("install", POOL, PEER, "--set=pools[0].bgp={},bgp.passwordSecrets={md5}"));
+    expect(notes).toContain("The chart manages these BGPPeers: router.");
+    const hasRoutes = async () => {
+      expect((await router.routes())[ADDRESS]).toEqual(ALL_NODES.map((name) => lab.node(name).ipv4));
+      return true;
+    };
+    await lab.waitFor("the routes", hasRoutes, { timeoutMs: 90_000 });
+    const asSpeaker = ["-n", berthNamespace, `--as=system:serviceaccount:${berthNamespace}:berth-speaker`];
+    const mayWatch = async (name: string) =>
+      (await lab.kubectl(["auth", "can-i", "watch", `secret/${name}`, ...asSpeaker])).stdout.trim();
+    expect([await mayWatch("md5"), await mayWatch("other")]).toEqual(["yes", "no"]);
+  }, 300_000);
+
+  test("a block stays when its last field is removed, and an unset bgp.peers changes no peer", async () => {
+    await upgrade(POOL, "--set=pools[0].bgp.peers={},pools[0].l2.interfaces={eth0}");
+    expect(await field("ipp/routed", ".spec.bgp")).toBe('{"peers":[]}');
+    await upgrade(POOL, "--set=pools[0].bgp={},pools[0].l2={}");
+    expect([await field("ipp/routed", ".spec.bgp"), await field("ipp/routed", ".spec.l2")]).toEqual(["{}", "{}"]);
+    expect(await peerNames()).toBe("router");
+  }, 200_000);
+
+  test("an invalid peer fails the upgrade with the reason, and changes no pool", async () => {
+    const invalid = args("upgrade", POOL, PEER, "--set=bgp.peers[0].addresses=10.0.0.1/24");
+    const { code, stdout, stderr } = await release.helm(...invalid);
+    expect(code).toBe(1);
+    expect(stdout + stderr).toMatch(/bgp.peers\[0\] \(router\).*remove the prefix length/);
+    expect(await field("ipp/routed", ".spec.bgp")).toBe("{}");
+  }, 200_000);
+
+  test("deletes only its own peers, and an unset pools changes no pool", async () => {
+    const spec = { asn: 64501, addresses: [release.berth.lab.host(ROUTER_HOSTS.bird).ipv4] };
+    await release.berth.apply({ apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name: "mine" }, spec });
+    await upgrade("--set-json=bgp.peers=[]");
+    expect(await peerNames()).toBe("mine");
+    expect(await field("ipp", ".items[*].metadata.name")).toBe("routed");
+  }, 200_000);
+});
