@@ -6,38 +6,19 @@
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
-import { describeSessions, listBgpReports, listSessions } from "../../controller/view/bgp.ts";
 import { buildStatus, outsidePoolProblems } from "../../controller/view/status.ts";
 import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
-import { matchesSelector } from "../../lib/model/selector.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
-import { ALLOCATE_ONLY, BGP_PEERS_UNREAD, missingPeerProblems } from "../explain/bgp.ts";
 import { KUBE_PROXY_NOT_READY, USE_BGP_INSTEAD } from "../explain/holder.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { currentWarnings } from "../explain/service.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
-
-export interface Finding {
-  /** False for a problem. True for a check that passed or was skipped, and for a warning. */
-  readonly isGood: boolean;
-  readonly message: string;
-  /** Set if the check was not made. The message says why. */
-  readonly isSkipped?: true;
-  /** Set for something that may be intended, and therefore does not count as a problem. */
-  readonly isWarning?: true;
-}
-
-export function skipped(message: string): Finding {
-  return { isGood: true, isSkipped: true, message };
-}
-
-function warning(message: string): Finding {
-  return { isGood: true, isWarning: true, message };
-}
+import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
+import { type Finding, skipped, warning } from "./finding.ts";
 
 export interface DaemonSet {
   /** `namespace/name`. */
@@ -244,42 +225,6 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
         ? "all ranges are on the nodes' network"
         : "a node has an interface that matches spec.l2.interfaces";
     return { isGood, message: `IPPool ${name}: ${isGood ? note : remedy}` };
-  });
-}
-
-function checkBgpPools(snapshot: Snapshot): readonly Finding[] {
-  return snapshot.pools.flatMap(({ meta, l2, bgp }) => {
-    const subject = `IPPool ${meta.name}`;
-    if (bgp === undefined) return [];
-    if (bgp.peers?.length === 0)
-      return usesLayer2({ l2 }) ? [] : skipped(`${subject} was not checked: ${ALLOCATE_ONLY}`);
-    if (snapshot.bgpPeers === undefined) return skipped(`${subject}: BGP was not checked: ${BGP_PEERS_UNREAD}`);
-    const problems = missingPeerProblems(snapshot, bgp);
-    return { isGood: problems.length === 0, message: `${subject}: ${problems.join(". ") || "its BGPPeers exist"}` };
-  });
-}
-
-/** Counts each BGPPeer's sessions. The problems of `status` say why a session is down. */
-function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
-  const allSessions = listSessions(listBgpReports(snapshot));
-  return (snapshot.bgpPeers ?? []).flatMap(({ meta, nodeSelector }) => {
-    const subject = `BGPPeer ${meta.name}`;
-    const selected = snapshot.nodes.filter((node) => matchesSelector(nodeSelector, node.meta.labels));
-    if (selected.length === 0) return { isGood: false, message: `${subject}: spec.nodeSelector matches no node` };
-    const sessions = allSessions.filter(({ peer }) => peer === meta.name);
-    const established = sessions.filter(({ isEstablished }) => isEstablished);
-    const unreported = selected
-      .map((node) => node.meta.name)
-      .filter((name) => !sessions.some(({ node }) => node === name));
-    const noReport = `${subject}: no session is reported for ${joinWithLimit(unreported, MAX_NAMES_PER_MESSAGE)}. Check that the speaker there is running and up to date`;
-    return [
-      {
-        isGood: established.length > 0 && established.length === sessions.length,
-        message: `${subject}: ${established.length} of ${sessions.length} sessions established`,
-      },
-      ...(unreported.length === 0 ? [] : [warning(noReport)]),
-      ...describeSessions(established).map(warning),
-    ];
   });
 }
 

@@ -21,7 +21,7 @@ import { announcementLinks } from "../explain/service.ts";
 import { formatPorts, trafficLinks } from "../explain/traffic.ts";
 import type { PortMapping, ServiceDetails } from "../service-details.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { type Finding, skipped } from "./checks.ts";
+import { type Finding, skipped } from "./finding.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
 const MAX_SERVICES_TESTED = 5;

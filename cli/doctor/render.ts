@@ -2,7 +2,7 @@
 import { STATE_SYMBOLS } from "../explain/render.ts";
 import type { Colourise } from "../output/render.ts";
 import { escapeControlCharacters } from "../output/text.ts";
-import type { Finding } from "./checks.ts";
+import type { Finding } from "./finding.ts";
 
 export function renderFindings(findings: readonly Finding[], colourise: Colourise): string {
   const lines = findings.map(({ isGood, isSkipped, isWarning, message }) => {

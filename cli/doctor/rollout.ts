@@ -3,7 +3,7 @@
  * `fields` reads a value as an object and `items` as a list, and both return an empty one for any other value.
  */
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
-import type { Finding } from "./checks.ts";
+import type { Finding } from "./finding.ts";
 
 /** Berth's own objects, as the API server lists them. */
 export interface Workloads {

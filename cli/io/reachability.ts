@@ -1,7 +1,6 @@
 /** Tests whether Service addresses are reachable from this machine. */
 import { connect } from "node:net";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { type Finding, skipped } from "../doctor/checks.ts";
 import {
   type Attempt,
   chooseTargets,
@@ -10,6 +9,7 @@ import {
   type Target,
   type TestedTarget,
 } from "../doctor/connections.ts";
+import { type Finding, skipped } from "../doctor/finding.ts";
 import { isRoutedOnly, type NodeAddress } from "../explain/next-steps.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { relatedServices } from "../subject.ts";

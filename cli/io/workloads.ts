@@ -1,7 +1,7 @@
 /** Reads Berth's own workloads for `doctor`. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import { type Finding, skipped } from "../doctor/checks.ts";
+import { type Finding, skipped } from "../doctor/finding.ts";
 import { checkRollouts } from "../doctor/rollout.ts";
 import { listItems, unlessForbidden } from "./cluster.ts";
 

@@ -1,6 +1,6 @@
 /** Updates that cannot work, rolled out under traffic: each must stall, be diagnosed by `doctor`, and be undone. */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import type { Finding } from "../../cli/doctor/checks.ts";
+import type { Finding } from "../../cli/doctor/finding.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { RELEASED_COMMITS, releasedBerth } from "../lab/toolchain/released.ts";
