@@ -32,8 +32,16 @@ const RESOURCES: readonly Resource[] = [
   { value: "pools", kind: "IPPool", plural: "ippools", annotation: "berth.dev/helm-pool", check: checkPool },
 ];
 
-/** The spec fields for which an empty object enables a feature. */
-const OBJECT_FIELDS: ReadonlySet<string> = new Set(["bgp", "l2", "bfd"]);
+/**
+ * What to apply for the fields in which `{}` has a meaning. Each object gets a field with its default value, because
+ * server-side apply turns an object whose last field is removed into null, which the API server then rejects.
+ */
+const EMPTY_VALUES = new Map<string, Json>([
+  ["bgp", { routes: [] }],
+  ["l2", { interfaces: [] }],
+  ["bfd", { multiplier: 3 }],
+  ["peers", []],
+]);
 
 interface Entry {
   readonly resource: Resource;
@@ -87,18 +95,19 @@ export async function syncChartValues(
 function parseEntry(raw: Json): Pick<Entry, "name" | "spec"> {
   const { name, ...spec } = fields(raw);
   const definedFields = Object.entries(spec).filter(([, field]) => field !== null);
-  return { name: asText(name) ?? "", spec: correctSetSyntax(Object.fromEntries(definedFields)) };
+  return { name: asText(name) ?? "", spec: normalize(Object.fromEntries(definedFields)) };
+}
+
+function normalize(object: JsonObject): JsonObject {
+  return Object.fromEntries(Object.entries(object).map(([key, value = null]) => [key, normalizeField(key, value)]));
 }
 
 /** Helm's `--set` turns `addresses=RANGE` into a string, and `KEY={}` into a list with one empty string. */
-function correctSetSyntax(object: JsonObject): JsonObject {
-  const correct = (key: string, value: Json): Json => {
-    if (key === "addresses" && typeof value === "string") return [value];
-    if (JSON.stringify(value) === '[""]') return OBJECT_FIELDS.has(key) ? {} : key === "peers" ? [] : value;
-    const nested = asObject(value);
-    return key === "bgp" && nested !== undefined ? correctSetSyntax(nested) : value;
-  };
-  return Object.fromEntries(Object.entries(object).map(([key, value = null]) => [key, correct(key, value)]));
+function normalizeField(key: string, value: Json): Json {
+  if (key === "addresses" && typeof value === "string") return [value];
+  if (["{}", '[""]'].includes(JSON.stringify(value))) return EMPTY_VALUES.get(key) ?? value;
+  const nested = asObject(value);
+  return key === "bgp" && nested !== undefined ? normalize(nested) : value;
 }
 
 /** Has the API server validate the object without storing it. */

@@ -48,12 +48,14 @@ describe("the chart with BGP", () => {
     expect([await mayWatch("md5"), await mayWatch("other")]).toEqual(["yes", "no"]);
   }, 300_000);
 
-  test("a block stays when its last field is removed, and an unset bgp.peers changes no peer", async () => {
-    await upgrade(POOL, "--set=pools[0].bgp.peers={},pools[0].l2.interfaces={eth0}");
+  test("a block stays when its last field is removed", async () => {
+    const timers = "--set=bgp.peers[0].bfd.intervalMs=100,bgp.peers[0].bfd.multiplier=5";
+    await upgrade(POOL, PEER, timers, "--set=pools[0].bgp.peers={},pools[0].l2.interfaces={eth0}");
     expect(await field("ipp/routed", ".spec.bgp")).toBe('{"peers":[]}');
-    await upgrade(POOL, "--set=pools[0].bgp={},pools[0].l2={}");
-    expect([await field("ipp/routed", ".spec.bgp"), await field("ipp/routed", ".spec.l2")]).toEqual(["{}", "{}"]);
-    expect(await peerNames()).toBe("router");
+    const pools = [{ name: "routed", addresses: [ADDRESS], bgp: {}, l2: {} }];
+    await upgrade(`--set-json=pools=${JSON.stringify(pools)}`, PEER, "--set=bgp.peers[0].bfd={}");
+    expect(await field("ipp/routed", ".spec['bgp','l2']")).toBe('{"routes":[]} {"interfaces":[]}');
+    expect(await field("bgpp/router", ".spec.bfd")).toBe('{"intervalMs":300,"multiplier":3}');
   }, 200_000);
 
   test("an invalid peer fails the upgrade with the reason, and changes no pool", async () => {
@@ -61,12 +63,14 @@ describe("the chart with BGP", () => {
     const { code, stdout, stderr } = await release.helm(...invalid);
     expect(code).toBe(1);
     expect(stdout + stderr).toMatch(/bgp.peers\[0\] \(router\).*remove the prefix length/);
-    expect(await field("ipp/routed", ".spec.bgp")).toBe("{}");
+    expect(await field("ipp/routed", ".spec.bgp")).toBe('{"routes":[]}');
   }, 200_000);
 
-  test("deletes only its own peers, and an unset pools changes no pool", async () => {
+  test("deletes only its own peers, and nothing if a list is unset", async () => {
     const spec = { asn: 64501, addresses: [release.berth.lab.host(ROUTER_HOSTS.bird).ipv4] };
     await release.berth.apply({ apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name: "mine" }, spec });
+    await upgrade(POOL);
+    expect(await peerNames()).toBe("mine router");
     await upgrade("--set-json=bgp.peers=[]");
     expect(await peerNames()).toBe("mine");
     expect(await field("ipp", ".items[*].metadata.name")).toBe("routed");
