@@ -47,3 +47,16 @@ export const reconcileSeconds = histogram(
   "berth_service_pass_seconds",
   "Duration of a Service reconcile, including writes",
 );
+/* Bounded by the number of BGPPeers: these series are removed with their peer. */
+export const bgpSessions = gauge(
+  "berth_bgp_sessions",
+  "Sessions that the running speakers should have with a BGPPeer, including those that they cannot attempt",
+  ["peer"],
+);
+export const bgpSessionsEstablished = gauge("berth_bgp_sessions_established", "Established sessions with a BGPPeer", [
+  "peer",
+]);
+export const bgpAddressesUnannounced = gauge(
+  "berth_bgp_addresses_unannounced",
+  "Assigned addresses that use BGP, but for which no node announces a route",
+);

@@ -17,8 +17,10 @@ import { ipOfVipName } from "../allocation/vip-names.ts";
 import { type PeerWithStatus, planPeerStatus } from "../bgp/peer-status.ts";
 import { BgpReports, type LeaseSummary, parseLeaseSummary } from "../bgp/reports.ts";
 import { planVipStatus } from "../bgp/vip-status.ts";
+import { bgpAddressesUnannounced, bgpSessions, bgpSessionsEstablished } from "../metrics.ts";
 import type { Warning } from "../plan/events.ts";
 import { isBeingReleased } from "../plan/vip-release.ts";
+import { announcementMode, usesBgp } from "../view/bgp.ts";
 import type { Cache } from "./watches.ts";
 import { ignoreNotFound, patchStatus } from "./writes.ts";
 
@@ -44,6 +46,8 @@ export class BgpReconciler {
   readonly #deps: BgpReconcilerDeps;
   /** The names of the VirtualIPs that use BGP or still have a BGP status. */
   readonly #vipNames = new Set<string>();
+  /** The subset of those that should have a route, but whose status names no node. */
+  readonly #unannounced = new Set<string>();
   /** When each status was last written, by `peer:NAME` or `vip:NAME`. Bounded by the number of those objects. */
   readonly #lastWriteMs = new Map<string, number>();
   #lastScanMs = Number.NEGATIVE_INFINITY;
@@ -64,9 +68,13 @@ export class BgpReconciler {
     this.#vipNames.clear();
     this.#lastWriteMs.clear();
     this.#reports = undefined;
+    this.#unannounced.clear();
+    bgpAddressesUnannounced.set({}, 0);
+    for (const { meta } of this.#deps.bgpPeers.list()) updateSessionMetrics(meta.name, undefined);
   }
 
   onPeer(name: string): void {
+    updateSessionMetrics(name, this.#deps.bgpPeers.get(name));
     this.#startOrStopTracking();
     this.#deps.enqueue(`bgp:peer:${name}`);
     this.#deps.enqueue("bgp:scan");
@@ -76,6 +84,9 @@ export class BgpReconciler {
     const vip = this.#deps.vips.get(name);
     if (vip?.bgp !== undefined || vip?.bgpNodes !== undefined) this.#vipNames.add(name);
     else if (!this.#vipNames.delete(name)) return;
+    if (vip !== undefined && isUnannounced(vip)) this.#unannounced.add(name);
+    else this.#unannounced.delete(name);
+    bgpAddressesUnannounced.set({}, this.#unannounced.size);
     this.#startOrStopTracking();
     this.#deps.enqueue(`bgp:vip:${name}`);
   }
@@ -185,5 +196,21 @@ export class BgpReconciler {
     await patchStatus(this.#deps.api, plural, meta, status);
     this.#lastWriteMs.set(key, now);
     return DONE;
+  }
+}
+
+function isUnannounced(vip: VirtualIP): boolean {
+  return usesBgp(announcementMode(vip)) && vip.services.length > 0 && vip.bgpNodes === undefined;
+}
+
+/** Exports the counts in the BGPPeer's status. Without a BGPPeer, removes its series. */
+function updateSessionMetrics(name: string, peer: PeerWithStatus | undefined): void {
+  const [established = 0, total = 0] = peer?.status.sessions.split("/").map(Number) ?? [];
+  for (const [metric, value] of [
+    [bgpSessionsEstablished, established],
+    [bgpSessions, total],
+  ] as const) {
+    if (peer === undefined) metric.remove({ peer: name });
+    else metric.set({ peer: name }, value);
   }
 }

@@ -60,7 +60,20 @@ const pools: Metrics = {
   'berth_addresses_quarantined{instance="c1", pool="default"}': calm,
 };
 
-export const healthy: Metrics = Object.assign({}, ...controllers, ...speakers, pools);
+const bgpSession = { instance: "n2", peer: "tor", address: "10.0.0.1" };
+const SESSION = 'instance="n2", peer="tor", address="10.0.0.1"';
+
+/** The router restarted once, which took two minutes. */
+const bgp: Metrics = {
+  'berth_bgp_addresses_unannounced{instance="c1"}': "0x72 2 2 0x15",
+  'berth_bgp_sessions{instance="c1", peer="tor"}': "3+0x90",
+  'berth_bgp_sessions_established{instance="c1", peer="tor"}': "3x72 0 0 3x15",
+  [`berth_speaker_bgp_session_up{${SESSION}}`]: "1x72 0 0 1x15",
+  [`berth_speaker_bfd_session_up{${SESSION}}`]: "1x72 0 0 0 1x14",
+  [`berth_speaker_bgp_session_downs_total{${SESSION}, reason="HoldTimerExpired"}`]: "0x72 1x17",
+};
+
+export const healthy: Metrics = Object.assign({}, ...controllers, ...speakers, pools, bgp);
 
 const onNode = { instance: "n2" };
 const ofPool = { instance: "c1", pool: "default" };
@@ -130,5 +143,31 @@ export const alertCases: readonly AlertCase[] = [
     alert: "BerthFramesDropped",
     labels: { ...onNode, what: "receive-dropped" },
     metrics: { 'berth_speaker_frames_total{instance="n2", what="receive-dropped"}': rises },
+  },
+  {
+    alert: "BerthBGPAddressUnannounced",
+    labels: { instance: "c1" },
+    metrics: { 'berth_bgp_addresses_unannounced{instance="c1"}': rises },
+  },
+  {
+    alert: "BerthBGPSessionDown",
+    labels: { instance: "c1", peer: "tor" },
+    metrics: {
+      'berth_bgp_sessions_established{instance="c1", peer="tor"}': "3x30 2x60",
+      [`berth_speaker_bgp_session_up{${SESSION}}`]: "1x30 0x60",
+      [`berth_speaker_bfd_session_up{${SESSION}}`]: "1x30 0x60",
+    },
+  },
+  {
+    alert: "BerthBGPSessionFlapping",
+    labels: bgpSession,
+    metrics: {
+      [`berth_speaker_bgp_session_downs_total{${SESSION}, reason="Notification"}`]: "_x30 1x9 2x9 3x9 4x9 5x20",
+    },
+  },
+  {
+    alert: "BerthBFDSessionDown",
+    labels: bgpSession,
+    metrics: { [`berth_speaker_bgp_session_up{${SESSION}}`]: one, [`berth_speaker_bfd_session_up{${SESSION}}`]: calm },
   },
 ];

@@ -59,6 +59,11 @@ describe("the alerts", () => {
 
   test("none fires in a healthy cluster with allocations, drains and timely takeovers", () => expectFiring({}, []));
 
+  test("a BGPPeer for which no node reports a session counts as down", () =>
+    expectFiring({ 'berth_bgp_sessions{peer="rack"}': "0x90", 'berth_bgp_sessions_established{peer="rack"}': "0x90" }, [
+      'ALERTS{alertname="BerthBGPSessionDown", alertstate="firing", severity="warning", peer="rack"}',
+    ]));
+
   test("each has a test case", () => {
     expect(alertCases.map(({ alert }) => alert)).toEqual(alerts.map(({ alert }) => alert));
   });

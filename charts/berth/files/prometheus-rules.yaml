@@ -138,3 +138,37 @@ spec:
             summary: A speaker is receiving frames faster than it can read them
             description: "{{ $labels.instance }} dropped ARP or NDP frames in the last hour. Some requests for its addresses may not have received a reply."
             runbook: docs/operations.md#alerts
+    - name: berth-bgp
+      rules:
+        - alert: BerthBGPAddressUnannounced
+          expr: berth_bgp_addresses_unannounced > 0
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: No node announces a Service's IP address by BGP
+            description: "No node announces a route for {{ $value }} addresses, because no session is established or the Service has no ready pod. Run `kubectl berth status` to list them."
+            runbook: docs/operations.md#alerts
+        # The controller also counts the sessions that a node cannot attempt, for which the speaker has no series.
+        - alert: BerthBGPSessionDown
+          expr: berth_bgp_sessions_established < clamp_min(berth_bgp_sessions, 1)
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: "BGP sessions to BGPPeer {{ $labels.peer }} are down"
+            description: "Only {{ $value }} sessions to BGPPeer {{ $labels.peer }} are established. Run `kubectl describe bgpp {{ $labels.peer }}` for the reason."
+            runbook: docs/operations.md#alerts
+        - alert: BerthBGPSessionFlapping
+          expr: sum by (instance, peer, address) (increase(berth_speaker_bgp_session_downs_total[1h])) > 3
+          labels: { severity: warning }
+          annotations:
+            summary: "A BGP session to BGPPeer {{ $labels.peer }} keeps failing"
+            description: "The session from {{ $labels.instance }} to {{ $labels.address }} failed repeatedly in the last hour. Each failure can reset open connections. The speaker's log has the reasons."
+            runbook: docs/operations.md#alerts
+        - alert: BerthBFDSessionDown
+          expr: berth_speaker_bfd_session_up == 0 and berth_speaker_bgp_session_up == 1
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: "BFD to BGPPeer {{ $labels.peer }} is down"
+            description: "BGP from {{ $labels.instance }} to {{ $labels.address }} is established, but BFD is down. The router would detect a failure of this node only after the hold time."
+            runbook: docs/operations.md#alerts
