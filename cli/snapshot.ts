@@ -10,7 +10,12 @@ import { type ClusterView, createLeaseExpiryCheck } from "../controller/view/vie
 import type { BGPPeer } from "../lib/model/bgp/peer.ts";
 import { type Service, type ServicePort, serviceKey } from "../lib/model/service.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
-import { type AddressEndpoints, addressEndpoints, mergeServiceSlices } from "../speaker/eligibility/endpoints.ts";
+import {
+  type AddressEndpoints,
+  addressEndpoints,
+  mergeServiceSlices,
+  type ServiceEndpoints,
+} from "../speaker/eligibility/endpoints.ts";
 import { toNodeObjectInfo } from "../speaker/eligibility/node.ts";
 import type { ClusterNode } from "../speaker/layer2/candidates/order.ts";
 import { speakerFromLease } from "../speaker/layer2/peers/peers.ts";
@@ -32,10 +37,13 @@ export interface Snapshot extends ClusterView, Backends {
   readonly bgpPeers: readonly BGPPeer[] | undefined;
 }
 
-export function endpointsOf({ slices }: Backends, vip: VirtualIP): AddressEndpoints {
+export function endpointsByService({ slices }: Backends): ReadonlyMap<string, ServiceEndpoints> {
   const grouped = Map.groupBy(slices, (slice) => slice.service);
-  const byService = new Map([...grouped].map(([key, serviceSlices]) => [key, mergeServiceSlices(serviceSlices)]));
-  return addressEndpoints(vip, vip.address.includes(":") ? 6 : 4, byService);
+  return new Map([...grouped].map(([key, serviceSlices]) => [key, mergeServiceSlices(serviceSlices)]));
+}
+
+export function endpointsOf(backends: Backends, vip: VirtualIP): AddressEndpoints {
+  return addressEndpoints(vip, vip.address.includes(":") ? 6 : 4, endpointsByService(backends));
 }
 
 /** The nodes as the speakers see them. */

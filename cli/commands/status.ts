@@ -14,7 +14,7 @@ interface StatusOptions extends OutputOptions {
 export function addStatusCommand(program: Command, openSession: OpenSession): void {
   program
     .command("status")
-    .description("Show problems, pools, addresses and the nodes that announce them")
+    .description("Show problems, pools, addresses, the nodes that announce them, and BGP sessions")
     .option("-A, --all-namespaces", "Show all namespaces. This is the default unless -n is given")
     .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml", "wide"]))
     .action(async (_: unknown, command: Command) => {

@@ -13,7 +13,9 @@ export function addWriteCommands(program: Command, openSession: OpenSession): vo
 
   const move: Command = addSubjectArguments(addWriteCommand(program, "move"), "move")
     .requiredOption("--to <node>", "Node that should announce the address")
-    .description("Move an address to another node without losing new connections. It stays there until that node fails")
+    .description(
+      "Move a layer 2 address to another node without losing new connections. It stays there until that node fails",
+    )
     .action(async () => {
       const subjectText = subjectTextOf(move);
       const options = move.opts<WriteOptions & { readonly to: string }>();
@@ -23,7 +25,9 @@ export function addWriteCommands(program: Command, openSession: OpenSession): vo
   /** A drained node is a "last resort": it announces an address only if no other node can. */
   addWriteCommand(program, "drain")
     .argument("<node>")
-    .description("Move all addresses off a node. The node is a last resort until you undrain it, even after a reboot")
+    .description(
+      "Move all addresses and BGP routes off a node. The node is a last resort until you undrain it, even after a reboot",
+    )
     .action(async (node: string, options: WriteOptions) => drainNode(await open(options), node, printLine));
 
   addWriteCommand(program, "undrain")

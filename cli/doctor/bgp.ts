@@ -1,15 +1,20 @@
 /** The checks of `kubectl berth doctor` for BGP pools and BGPPeers. */
+
+import { runs } from "../../controller/pools/interval-set.ts";
 import { describeSessions, listBgpReports, listSessions } from "../../controller/view/bgp.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { formatRange } from "../../lib/address/range.ts";
+import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { ALLOCATE_ONLY, BGP_PEERS_UNREAD, missingPeerProblems } from "../explain/bgp.ts";
-import type { Snapshot } from "../snapshot.ts";
+import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
+import { ignoredAttributeProblems, missingPeerProblems, unusedRouteProblems } from "../explain/bgp-routes.ts";
+import { listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import { type Finding, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;
 
 export function checkBgpPools(snapshot: Snapshot): readonly Finding[] {
+  const sessions = listSessions(listBgpReports(snapshot));
   return snapshot.pools.flatMap(({ meta, l2, bgp }) => {
     const subject = `IPPool ${meta.name}`;
     if (bgp === undefined) return [];
@@ -17,8 +22,33 @@ export function checkBgpPools(snapshot: Snapshot): readonly Finding[] {
       return usesLayer2({ l2 }) ? [] : skipped(`${subject} was not checked: ${ALLOCATE_ONLY}`);
     if (snapshot.bgpPeers === undefined) return skipped(`${subject}: BGP was not checked: ${BGP_PEERS_UNREAD}`);
     const problems = missingPeerProblems(snapshot, bgp);
-    return { isGood: problems.length === 0, message: `${subject}: ${problems.join(". ") || "its BGPPeers exist"}` };
+    const warnings = [
+      ...(usesLayer2({ l2 }) ? [] : nodeSubnetProblems(snapshot, meta.name)),
+      ...unusedRouteProblems(snapshot, bgp, sessions),
+      ...ignoredAttributeProblems(snapshot, bgp),
+    ];
+    return [
+      { isGood: problems.length === 0, message: `${subject}: ${problems.join(". ") || "its BGPPeers exist"}` },
+      ...warnings.map((message) => warning(`${subject}: ${message}`)),
+    ];
   });
+}
+
+/** Hosts do not use the router for addresses in their own subnet, so they never see a BGP route to one. */
+function nodeSubnetProblems(snapshot: Snapshot, poolName: string): readonly string[] {
+  const pool = snapshot.context.allocations.allocator.pools.find(({ name }) => name === poolName);
+  const networks = listNodesWithSpeakers(snapshot)
+    .flatMap(({ speaker }) => speaker?.interfaces ?? [])
+    .flatMap((iface) => iface.networks);
+  const overlapping = ([4, 6] as const)
+    .flatMap((family) => runs(pool?.owned[family]).map((range) => ({ family, ...range })))
+    .filter(({ family, first, last }) =>
+      networks.some((network) => network.family === family && network.first <= last && first <= network.last),
+    );
+  if (overlapping.length === 0) return [];
+  return [
+    `${joinWithLimit(overlapping.map(formatRange), MAX_NAMES_PER_MESSAGE)} overlaps a node's subnet. Hosts there use ARP or NDP instead of the router, and get no reply. Add l2: {} to the IPPool's spec, or use another subnet`,
+  ];
 }
 
 /** Counts each BGPPeer's sessions. The problems of `status` say why a session is down. */
@@ -34,12 +64,15 @@ export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
       .map((node) => node.meta.name)
       .filter((name) => !sessions.some(({ node }) => node === name));
     const noReport = `${subject}: no session is reported for ${joinWithLimit(unreported, MAX_NAMES_PER_MESSAGE)}. Check that the speaker there is running and up to date`;
+    const isUsed = snapshot.pools.some(({ bgp }) => bgp !== undefined && selectsPeer(bgp, meta.name));
+    const unused = `${subject}: no IPPool uses it. Add bgp: {} to an IPPool's spec, or list the BGPPeer in spec.bgp.peers`;
     return [
       {
         isGood: established.length > 0 && established.length === sessions.length,
         message: `${subject}: ${established.length} of ${sessions.length} sessions established`,
       },
       ...(unreported.length === 0 ? [] : [warning(noReport)]),
+      ...(isUsed ? [] : [warning(unused)]),
       ...describeSessions(established).map(warning),
     ];
   });

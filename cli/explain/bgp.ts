@@ -5,13 +5,15 @@ import {
   listBgpReports,
   listSessions,
   type NodeReport,
+  type NodeSession,
 } from "../../controller/view/bgp.ts";
-import { type BgpRules, selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { endpointExclusion } from "../../speaker/eligibility/endpoints.ts";
 import type { LastResortRank } from "../../speaker/eligibility/node.ts";
 import { endpointsOf, type Snapshot } from "../snapshot.ts";
+import { describeRoutes, isSessionSelected, missingPeerProblems, unusedRouteProblems } from "./bgp-routes.ts";
 import { type Link, skippedLink } from "./chain.ts";
 
 const LABEL = "BGP";
@@ -28,10 +30,18 @@ export function bgpLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {
   if (bgp.peers?.length === 0) return usesLayer2(vip) ? [] : [skippedLink(LABEL, ALLOCATE_ONLY)];
   const reports = listBgpReports(snapshot);
   const nodes = bgpNodesOf(reports, vip);
-  const sessions = listSessions(reports).filter(({ peer }) => selectsPeer(bgp, peer));
-  const problems = [...missingPeerProblems(snapshot, bgp), ...describeSessions(sessions)];
+  const allSessions = listSessions(reports);
+  const sessions = allSessions.filter((session) => isSessionSelected(snapshot, bgp, session));
+  const connected = sessions.filter(({ isEstablished }) => isEstablished);
+  const problems = [
+    ...missingPeerProblems(snapshot, bgp),
+    ...describeSessions(sessions),
+    ...unusedRouteProblems(snapshot, bgp, allSessions),
+  ];
+  const announcing = connected.filter(({ node }) => nodes.includes(node));
   const lines = [
     `${address} is announced by ${joinWithLimit(nodes, MAX_NAMES_PER_LINE) || "no node"}`,
+    ...(bgp.routes === undefined ? [] : describeRoutes(snapshot, vip, announcing)),
     ...problems,
     ...(snapshot.bgpPeers === undefined ? [`BGPPeers not checked: ${BGP_PEERS_UNREAD}`] : []),
   ];
@@ -39,35 +49,36 @@ export function bgpLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {
     const [wayOut] = problems;
     return [{ what: LABEL, lines, ...(wayOut === undefined ? { state: "ok" } : { state: "open", wayOut }) }];
   }
-  const connected = sessions.filter(({ isEstablished }) => isEstablished).map(({ node }) => node);
   const noSession = `No speaker reports a BGP session for ${address}. To check the BGPPeers, run: kubectl berth doctor`;
-  const cause = connected.length > 0 ? whyNotAnnounced(snapshot, vip, connected) : (problems[0] ?? noSession);
+  const cause = connected.length > 0 ? whyNotAnnounced(snapshot, vip, reports, connected) : (problems[0] ?? noSession);
   return [{ what: LABEL, state: "broken", lines: [...new Set([...lines, cause])], wayOut: cause }];
 }
 
-/** Reports the BGPPeers that a pool needs but that do not exist. Returns nothing if the BGPPeers were not read. */
-export function missingPeerProblems({ bgpPeers }: Snapshot, { peers }: BgpRules): readonly string[] {
-  if (bgpPeers === undefined) return [];
-  if (peers === undefined) return bgpPeers.length > 0 ? [] : ["No BGPPeer found. Create one for your router"];
-  return peers
-    .filter((name) => !bgpPeers.some(({ meta }) => meta.name === name))
-    .map((name) => `BGPPeer "${name}" not found. Create it, or correct spec.bgp.peers in the IPPool`);
-}
-
-/** @param connected The nodes that have an established session with one of the pool's BGPPeers. */
-function whyNotAnnounced(snapshot: Snapshot, vip: VirtualIP, connected: readonly string[]): string {
+/** @param connected The established sessions that the pool selects. */
+function whyNotAnnounced(
+  snapshot: Snapshot,
+  vip: VirtualIP,
+  reports: readonly NodeReport[],
+  connected: readonly NodeSession[],
+): string {
   const endpoints = endpointsOf(snapshot, vip);
   if (!endpoints.hasAny) return `No node announces ${vip.address}, because the Service has no ready endpoint`;
-  const eligible = connected.find((node) => endpointExclusion(endpoints, node) === undefined);
+  const serving = reports.filter(
+    ({ node }) =>
+      connected.some((session) => session.node === node) && endpointExclusion(endpoints, node) === undefined,
+  );
+  if (serving.length === 0)
+    return "No node that the IPPool selects has both an established BGP session and a ready endpoint (externalTrafficPolicy Local). Run a pod on such a node, or use the policy Cluster";
+  const eligible = serving.find(({ rank }) => rank !== undefined)?.node;
   if (eligible === undefined)
-    return "No node with an established BGP session has a ready endpoint (externalTrafficPolicy Local). Run a pod on such a node, or use the policy Cluster";
+    return `Every node that could announce ${vip.address} is out of service, or is excluded by label under --strict-exclude-label. To see which, run: kubectl berth status`;
   const family = vip.address.includes(":") ? "IPv6" : "IPv4";
   return `${eligible} has a BGP session but does not announce ${vip.address}. Check that the session carries ${family} routes, and check the speaker logs on ${eligible}`;
 }
 
 /**
  * Whether the drained node withdraws the address from all its routers. As in speaker/bgp/routes.ts, that takes a node with
- * a lower rank in each of their ASes.
+ * a lower rank, which the pool selects, in each of their ASes.
  */
 export function hasBgpReplacement(
   snapshot: Snapshot,
@@ -87,7 +98,7 @@ export function hasBgpReplacement(
   const connectedAsns = (nodes: readonly NodeReport[]) =>
     new Set(
       listSessions(nodes)
-        .filter(({ peer, isEstablished }) => isEstablished && bgp && selectsPeer(bgp, peer))
+        .filter((session) => session.isEstablished && bgp && isSessionSelected(snapshot, bgp, session))
         .map(({ peer }) => asnOf.get(peer)),
     );
   return connectedAsns(reports.filter(({ node }) => node === drainedNode)).isSubsetOf(connectedAsns(better));

@@ -15,6 +15,7 @@ import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/ca
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { formatAge } from "../output/age.ts";
 import { endpointsOf, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
+import { ALLOCATE_ONLY } from "./bgp.ts";
 import type { Link } from "./chain.ts";
 import type { EntryPoint, NodeAddress } from "./next-steps.ts";
 
@@ -133,6 +134,7 @@ export function hasHandOverTarget(snapshot: Snapshot, vip: VirtualIP): boolean {
 
 /** Returns why the node may not hold the address, or undefined if it may. */
 export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: string): string | undefined {
+  if (announcementMode(vip) === "external") return `cannot move ${vip.address}: ${ALLOCATE_ONLY}`;
   if (!usesLayer2(vip))
     return `cannot move ${vip.address}: IPPool "${vip.pool}" uses only BGP, so the router chooses among the announcing nodes. To take traffic off a node, run: kubectl berth drain NODE`;
   const { ordered, excluded } = rankNodes(snapshot, vip);

@@ -21,7 +21,7 @@ import {
   renumberPrefix,
   requestsSpecificAddress,
 } from "../../controller/rules/requests.ts";
-import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
+import { announcementMode, bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { type Family, formatIp } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -31,7 +31,7 @@ import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { hasBgpReplacement } from "../explain/bgp.ts";
+import { ALLOCATE_ONLY, hasBgpReplacement } from "../explain/bgp.ts";
 import { hasHandOverTarget, ineligibilityMessage, unknownNodeMessage } from "../explain/holder.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { vipsOfSubject } from "../subject.ts";
@@ -68,12 +68,17 @@ export async function moveAddresses(
     await moveTo(session, vip, targetNode);
     printLine(`${vip.address}: ${vip.holder?.node || "<none>"} → ${targetNode}${DRY_RUN_SUFFIXES[session.dryRun]}`);
   }
+  if (vips.some((vip) => announcementMode(vip) === "both"))
+    printLine("A move affects only ARP and NDP. The BGP routes stay as they are");
 }
 
 /** Throws "api-timeout" if the node still announces an address that another node could take over. */
 export async function drainNode(session: WriteSession, node: string, printLine: PrintLine): Promise<void> {
-  const { namespace } = await readClusterWithNode(session.api, node);
+  const { namespace, vips } = await readClusterWithNode(session.api, node);
   await setDrained(session, node, currentTimestamp());
+  const external = vips.filter((vip) => announcementMode(vip) === "external");
+  for (const pool of new Set(external.map((vip) => vip.pool)))
+    printLine(`The drain does not affect IPPool "${pool}": ${ALLOCATE_ONLY}`);
   if (session.dryRun !== "none") return previewDrain(session, node, printLine);
   if (await waitUntilDrained(session, node, namespace)) return printLine(`node/${node} drained`);
   const { movable: overdue, immovable } = await classifyAnnounced(session.api, await readCluster(session.api), node);

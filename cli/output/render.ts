@@ -1,4 +1,5 @@
 /** Renders the result of `status` as text. */
+import { formatSessionRow } from "../../controller/view/bgp.ts";
 import { formatAnnouncers, formatUsage, type Status } from "../../controller/view/status.ts";
 import { formatAge } from "./age.ts";
 import { escapeControlCharacters, formatTable, formatUsageBar } from "./text.ts";
@@ -7,7 +8,7 @@ import { escapeControlCharacters, formatTable, formatUsageBar } from "./text.ts"
 export type Colourise = (colour: "green" | "yellow" | "red" | "bold", text: string) => string;
 
 export function renderStatus(
-  { problems, pools, addresses, nodes }: Status,
+  { problems, pools, addresses, nodes, bgpSessions }: Status,
   isWide: boolean,
   nowMs: number,
   colourise: Colourise,
@@ -44,12 +45,16 @@ export function renderStatus(
     bgpRoutes === 0 ? String(addressCount) : `${addressCount} in layer 2, ${bgpRoutes} by BGP`,
     notes.join(", "),
   ]);
+  const sessionRows = bgpSessions
+    .map(formatSessionRow)
+    .map((row) => [row.peer, row.address, row.state, row.bfd, row.nodes].map((cell) => cell || "<none>"));
   const wideHeaders = isWide ? ["MAC", "POOL", "PORTS"] : [];
   const parts = [
     problemLines.length === 0 ? [`${colourise("green", "✓")} No problems found`] : problemLines,
     formatTable(["POOL", "", "IN USE", "ADDRESSES"], poolRows),
     formatTable(["ADDRESS", "SERVICE", "NODE", "INTERFACE", "SINCE", "REASON", ...wideHeaders], addressRows),
     formatTable(["NODE", "SPEAKER", "ADDRESSES", ""], nodeRows),
+    formatTable(["BGPPEER", "ROUTER", "SESSION", "BFD", "NODES"], sessionRows),
   ];
   return parts
     .filter((lines) => lines.length > 0)

@@ -1,16 +1,26 @@
 /** Reads what the speakers report about BGP in their Leases: their sessions and the addresses that they announce. */
 import { parseIp } from "../../lib/address/ip.ts";
 import { rangeContains } from "../../lib/address/range.ts";
-import { BGP_ANNOTATION, type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
+import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } from "../../lib/model/bgp/report.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createLeaseExpiryCheck, type LeaseView } from "./view.ts";
 
 const MAX_NODES_PER_MESSAGE = 8;
+const BFD_DOWN =
+  "BFD is down, so the router detects a dead node only after the hold time. Enable BFD for the nodes on the router, and allow its UDP packets";
 
 export interface NodeReport extends BgpReport {
   readonly node: string;
+}
+
+export interface NodeSession extends SessionReport {
+  readonly node: string;
+}
+
+export interface SessionRow extends SessionReport {
+  readonly nodes: readonly string[];
 }
 
 /** How Berth announces an address. "external" means that it only allocates it (`bgp.peers: []`). */
@@ -43,19 +53,39 @@ export function bgpNodesOf(reports: readonly NodeReport[], { address }: VirtualI
     .map(({ node }) => node);
 }
 
-export function listSessions(reports: readonly NodeReport[]) {
+export function listSessions(reports: readonly NodeReport[]): readonly NodeSession[] {
   return reports.flatMap(({ node, sessions }) => sessions.map((session) => ({ ...session, node })));
 }
 
+/** Sessions that differ only in their node share a row. Sorted by BGPPeer. */
+export function groupSessions(sessions: readonly NodeSession[]): readonly SessionRow[] {
+  const rows = new Map<string, SessionReport & { readonly nodes: string[] }>();
+  for (const { node, ...session } of sessions) {
+    const key = JSON.stringify(session);
+    const row = rows.get(key) ?? { ...session, nodes: [] };
+    row.nodes.push(node);
+    rows.set(key, row);
+  }
+  return [...rows.values()].sort((left, right) => left.peer.localeCompare(right.peer));
+}
+
+/** The row as short texts, for a table. `bfd` is "" if the BGPPeer does not use BFD. */
+export function formatSessionRow({ peer, address, isEstablished, reason, isBfdUp, nodes }: SessionRow) {
+  return {
+    peer,
+    address,
+    state: isEstablished ? "Established" : `Down (${reason})`,
+    bfd: isBfdUp === undefined ? "" : isBfdUp ? "up" : "down",
+    nodes: joinWithLimit(nodes, MAX_NODES_PER_MESSAGE),
+  };
+}
+
 /** Describes the sessions that are down or have a warning. Nodes with the same message share a line. */
-export function describeSessions(sessions: ReturnType<typeof listSessions>): readonly string[] {
-  const groups = Map.groupBy(
-    sessions.filter(({ isEstablished, message }) => !isEstablished || message !== ""),
-    ({ peer, address, isEstablished, reason, message }) =>
-      `${address === "" ? "" : ` to ${address}`} (BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${message || reason}`,
-  );
-  return [...groups].map(([text, group]) => {
-    const nodes = group.map(({ node }) => node);
-    return `The BGP session from ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)}${text}`;
+export function describeSessions(sessions: readonly NodeSession[]): readonly string[] {
+  return groupSessions(sessions).flatMap(({ peer, address, isEstablished, reason, message, isBfdUp, nodes }) => {
+    const problem = message || (isEstablished && isBfdUp === false ? BFD_DOWN : reason);
+    if (isEstablished && problem === "") return [];
+    const ends = `from ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)}${address === "" ? "" : ` to ${address}`}`;
+    return `The BGP session ${ends} (BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${problem}`;
   });
 }

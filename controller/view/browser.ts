@@ -2,7 +2,7 @@
  * The web UI's script. The browser receives the source text of this class, so it may use only its own members and
  * browser globals. Data from the cluster is always inserted as text, never as markup.
  */
-import type { PageAddress, PagePool, PageState, TimedMove } from "./page-state.ts";
+import type { PageAddress, PagePool, PageSession, PageState, TimedMove } from "./page-state.ts";
 import type { NodeRow } from "./status.ts";
 
 /** The parts of HTMLElement that are used. Including the DOM types would expose their globals to every other file. */
@@ -68,7 +68,7 @@ export class Browser {
     banner.hidden = banner.textContent === "";
   }
 
-  #render({ problems, pools, nodes, moves, addresses }: PageState): void {
+  #render({ problems, pools, nodes, bgpSessions, moves, addresses }: PageState): void {
     const count = problems.length;
     // The element "verdict" is the headline with the number of problems.
     const summary = document.getElementById("verdict");
@@ -80,6 +80,7 @@ export class Browser {
     this.#renderList("problems", problems, (problem) => this.#element("li", "", problem));
     this.#renderList("pools", pools, (pool) => this.#renderPool(pool));
     this.#renderList("nodes", nodes, (node) => this.#renderNode(node));
+    this.#renderList("sessions", bgpSessions, (session) => this.#renderSession(session));
     this.#renderList("moves", moves, (move) => this.#renderMove(move));
     this.#renderList("addresses", addresses, (address) => this.#renderAddress(address));
     document.getElementById("main").hidden = false;
@@ -125,6 +126,19 @@ export class Browser {
     if (speaker !== "runs")
       parts.push(this.#element("div", "bad", speaker === "silent" ? "speaker is unresponsive" : "speaker is missing"));
     return this.#element("li", "", ...parts, ...notes.map((note) => this.#element("small", "", note)));
+  }
+
+  /** The list of problems says why a session is down. */
+  #renderSession({ peer, address, state, bfd, nodes }: PageSession): DomElement {
+    const isGood = state === "Established" && bfd !== "down";
+    return this.#element(
+      "li",
+      "",
+      this.#element("b", "", peer),
+      this.#element("span", "", address),
+      this.#element("div", isGood ? "good" : "bad", bfd === "" ? state : `${state}, BFD ${bfd}`),
+      this.#element("small", "", nodes),
+    );
   }
 
   /** A move is an address being allocated, released or taken over by another node. `what` and `why` describe it. */

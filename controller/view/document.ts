@@ -42,6 +42,8 @@ spec:
 EOF</pre></div></section>
 <section id="nodes-part"><h2>Nodes</h2>
 <ul id="nodes"></ul></section>
+<section id="sessions-part"><h2>BGP sessions</h2>
+<ul id="sessions"></ul><b id="sessions-count" hidden></b></section>
 <section id="moves-part"><h2>Recent moves</h2>
 <ol id="moves"></ol>
 <p class="none">No address has moved since this controller started.</p></section>

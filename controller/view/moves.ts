@@ -1,6 +1,7 @@
 /**
- * Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it). They are
- * read from the address's VirtualIP object, whose `holder.epoch` is a counter that rises with each change of holder.
+ * Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it in layer
+ * 2) or the nodes that announce it by BGP. They are read from the address's VirtualIP object, whose `holder.epoch` is a
+ * counter that rises with each change of holder.
  */
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { describeMoveReason } from "./move-reasons.ts";
@@ -11,16 +12,17 @@ export interface Move {
   readonly services: string;
   /** The change in words, such as "was released" or "node-a → node-b (reason)". */
   readonly what: string;
-  /** The reason as a sentence. "" if the address was only assigned or released. */
+  /** The reason as a sentence. "" unless the holder changed. */
   readonly why: string;
 }
 
 /** Returns undefined if the change is of no interest to the user. */
 export function detectMove(before: VirtualIP | undefined, after: VirtualIP | undefined): Move | undefined {
   const vip = after ?? before;
-  const what = describeChange(before, after);
-  if (vip === undefined || what === undefined) return undefined;
-  const why = describeMoveReason(after?.holder?.reason ?? "");
+  const change = describeChange(before, after);
+  const what = [change, after && describeBgpChange(before, after)].filter((text) => text !== undefined).join("; ");
+  if (vip === undefined || what === "") return undefined;
+  const why = change === undefined ? "" : describeMoveReason(after?.holder?.reason ?? "");
   return { address: vip.address, services: usedByText(vip.services), what, why };
 }
 
@@ -33,6 +35,11 @@ function describeChange(before: VirtualIP | undefined, after: VirtualIP | undefi
   const reason = after.holder?.reason ?? "";
   if (from === to) return `${to || "<none>"} re-announced (${reason})`;
   return `${from || "<none>"} → ${to || "<none>"} (${reason})`;
+}
+
+function describeBgpChange(before: VirtualIP | undefined, after: VirtualIP): string | undefined {
+  const [from, to] = [before?.bgpNodes ?? "<none>", after.bgpNodes ?? "<none>"];
+  return from === to ? undefined : `BGP: ${from} → ${to}`;
 }
 
 /** One line for a terminal. */

@@ -2,6 +2,7 @@
  * The data that the web UI shows: the output of `kubectl berth status` and the most recent "moves", in which an address
  * was allocated, released or taken over by another node.
  */
+import { formatSessionRow } from "./bgp.ts";
 import type { Move } from "./moves.ts";
 import { type AddressRow, buildStatus, formatAnnouncers, formatUsage, type NodeRow } from "./status.ts";
 import type { ClusterView } from "./view.ts";
@@ -20,6 +21,7 @@ export interface PageState {
   readonly problems: readonly string[];
   readonly pools: readonly PagePool[];
   readonly nodes: readonly NodeRow[];
+  readonly bgpSessions: readonly PageSession[];
   /** The newest first. */
   readonly moves: readonly TimedMove[];
   readonly addresses: readonly PageAddress[];
@@ -39,6 +41,8 @@ export interface PageAddress extends AddressRow {
   /** The address had a move within MOVE_HIGHLIGHT_MS, so its row is highlighted. */
   readonly moved: boolean;
 }
+
+export type PageSession = ReturnType<typeof formatSessionRow>;
 
 export interface TimedMove extends Move {
   /** Milliseconds since 1970. */
@@ -69,6 +73,7 @@ export function buildPageState(view: ClusterView, moves: readonly TimedMove[], l
       }))
       .sort((left, right) => fullness(right) - fullness(left) || compareNatural(left.name, right.name)),
     nodes: status.nodes.toSorted((left, right) => compareNatural(left.name, right.name)),
+    bgpSessions: status.bgpSessions.map(formatSessionRow),
     moves,
     addresses: status.addresses
       .map((row) => ({ ...row, announcers: formatAnnouncers(row), moved: moved.has(row.address) }))

@@ -22,8 +22,10 @@ import {
   announcementMode,
   bgpNodesOf,
   describeSessions,
+  groupSessions,
   listBgpReports,
   listSessions,
+  type SessionRow,
   usesBgp,
 } from "./bgp.ts";
 import { type ClusterView, createLeaseExpiryCheck, hasActiveController, noControllerMessage } from "./view.ts";
@@ -35,6 +37,7 @@ export interface Status {
   readonly pools: readonly PoolRow[];
   readonly addresses: readonly AddressRow[];
   readonly nodes: readonly NodeRow[];
+  readonly bgpSessions: readonly SessionRow[];
 }
 
 export interface PoolRow {
@@ -98,12 +101,13 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
   const pools = view.pools.map((pool) =>
     poolRow(pool, findPoolSpace(view.context.allocations.allocator, pool.meta.name)),
   );
+  const sessions = listSessions(reports);
   const problems = [
     ...listProblems({ ...view, vips, services }, nodes, mayManageClassLess(view.services)),
-    ...describeSessions(listSessions(reports).filter(({ isEstablished }) => !isEstablished)),
+    ...describeSessions(sessions.filter(({ isEstablished }) => !isEstablished)),
     ...addresses.flatMap(bgpProblem),
   ];
-  return { problems, pools, addresses, nodes };
+  return { problems, pools, addresses, nodes, bgpSessions: groupSessions(sessions) };
 }
 
 function addressRow(vip: VirtualIP, bgpNodes: readonly string[]): AddressRow {

@@ -44,8 +44,8 @@ nav a { color: var(--accent); padding: .25rem 0; }
 #main { display: grid; gap: 1rem; }
 #side { display: grid; gap: 1rem; align-content: start; }
 #side section, #addresses-part { background: var(--sheet); border: 1px solid var(--line); border-radius: 6px; padding: 1rem; min-width: 0; }
-/* Show hints only in empty sections. Hide an empty problem list, and an empty table with its search box. */
-section:has(li, td) .none, #problems-part:not(:has(li)), section:not(:has(td)) :is(input, table) { display: none; }
+/* Show hints only in empty sections. Hide an empty problem or session list, and an empty table with its search box. */
+section:has(li, td) .none, :is(#problems-part, #sessions-part):not(:has(li)), section:not(:has(td)) :is(input, table) { display: none; }
 .none { color: var(--quiet); }
 pre { margin-top: .5rem; padding: .75rem; background: var(--ground); color: var(--text); font-size: .8rem; white-space: pre-wrap; }
 

@@ -9,6 +9,7 @@ import { explainSubject } from "../../cli/io/explain.ts";
 import type { WriteSession } from "../../cli/io/speaker-requests.ts";
 import { drainNode, moveAddresses } from "../../cli/io/write-commands.ts";
 import { renderStatus } from "../../cli/output/render.ts";
+import { detectMove } from "../../controller/view/moves.ts";
 import { buildPageState } from "../../controller/view/page-state.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -68,6 +69,17 @@ const CLUSTER: Lists = {
 };
 const LAYER2_POOL = { ippools: [pool("lan", ["192.0.2.10-192.0.2.20"])], virtualips: [vip(ADDRESS, "web")] };
 
+const IN_RACK = { nodeSelector: { matchLabels: { rack: "a" } } };
+const N1_IN_RACK = { nodes: [node("n1", { rack: "a" }), node("n2")] };
+const routes = (...entries: readonly Json[]) => bgpPool({ routes: entries });
+const BFD_DOWN = reports({ sessions: [{ ...UP, isBfdUp: true }] }, { sessions: [{ ...UP, isBfdUp: false }] });
+
+function bothModes(): Lists {
+  const base = fields(vip("10.0.0.10", "web", { holder: "n1" }));
+  const virtualips = [{ ...base, spec: { ...fields(base["spec"]), bgp: {} } }];
+  return { ...HEALTHY_CLUSTER, virtualips, ...reports(IDLE, { announced: ["10.0.0.10"] }) };
+}
+
 /** `later` replaces lists once the command has waited for the first time. */
 function sessionFor(changes: Lists, later: Lists = {}): WriteSession {
   const lists = { ...CLUSTER, ...changes };
@@ -101,6 +113,15 @@ describe("status", () => {
     ]);
   });
 
+  test.each<readonly [Lists, RegExp]>([
+    [{}, /BFD +NODES\nrouter +10.0.0.1 +Established +<none> +n1, n2$/],
+    [reports({}, DISCONNECTED), /Established +<none> +n1\nrouter +10.0.0.1 +Down \(Refused\) +<none> +n2$/],
+    [BFD_DOWN, /Established +up +n1\n.*Established +down +n2$/],
+    [HEALTHY_CLUSTER, /n2 +runs +0$/],
+  ])("ends with one row for each session state, if there are sessions (%#)", async (changes, expected) => {
+    expect(renderStatus(buildStatus(await read(changes)), false, 0, plain)).toMatch(expected);
+  });
+
   test("ignores the report of an expired Lease or of an earlier process", async () => {
     const leases = [reporting("n1", {}, 30_000), reporting("n2", { instance: "n2/0" }), controller()];
     expect(buildStatus(await read({ leases })).addresses[0]?.bgpNodes).toEqual([]);
@@ -122,6 +143,40 @@ describe("explain", () => {
     ["that all sessions are down", reports(DISCONNECTED, DISCONNECTED), /✗ BGP.*→ The BGP session from n1, n2/s],
     ["that there is no BGPPeer", { ...noSessions, bgppeers: [] }, /✗ BGP.*→ No BGPPeer found/s],
     ["an unknown BGPPeer", { ...idle, ...bgpPool({ peers: ["ruoter"] }) }, /→ BGPPeer "ruoter" not found/],
+    ["an unknown BGPPeer in a route", routes({}, { peers: ["tor"] }), /• BGP.*→ BGPPeer "tor" not found.*bgp.routes/s],
+    ["a selector without a node", { ...idle, ...routes(IN_RACK) }, /→ .*\[0\].nodeSelector matches none .* \(n1, n2\)/],
+    [
+      "that the only selected node is disconnected",
+      { ...reports(DISCONNECTED, IDLE), ...routes(IN_RACK), ...N1_IN_RACK },
+      /✗ BGP.*→ The BGP session from n1 /s,
+    ],
+    [
+      "a local endpoint on a node that is not selected",
+      { ...idle, ...bgpPool({ routes: [IN_RACK] }, "Local"), ...N1_IN_RACK },
+      /→ No node that the IPPool selects/,
+    ],
+    [
+      "each prefix with the attributes that are sent",
+      {
+        ...routes(
+          { communities: ["no-export"], localPreference: 5 },
+          { ...IN_RACK, prefixLength: { ipv4: 31 }, med: 0, prepend: 2 },
+        ),
+        ...N1_IN_RACK,
+      },
+      /route 192.0.2.10\/32 \(communities no-export\) to BGPPeer router from n1, n2\n +route 192.0.2.10\/31 \(med 0, prepend 2\) to BGPPeer router from n1\n/,
+    ],
+    [
+      "a host route instead of an aggregate for a Local address",
+      { ...bgpPool({ routes: [{ prefixLength: { ipv4: 31 } }] }, "Local"), ...reports(IDLE, {}) },
+      /route 192.0.2.10\/32 to BGPPeer router from n2\n/,
+    ],
+    ["that BFD is down", BFD_DOWN, /• BGP.*→ The BGP session from n2 .* is up: BFD is down/s],
+    [
+      "nodes that never announce",
+      reports({ ...IDLE, rank: undefined }, DISCONNECTED),
+      /→ Every node .* out of service/,
+    ],
     ["that no node has a session", noSessions, /→ No speaker reports a BGP session/],
     ["a missing endpoint", { ...idle, endpointslices: [slice("web", "n2", false)] }, /has no ready endpoint/],
     ["a missing local endpoint", { ...bgpPool({}, "Local"), ...reports(IDLE, DISCONNECTED) }, /→ No node .* Local/],
@@ -136,10 +191,7 @@ describe("explain", () => {
   });
 
   test("checks both modes of an address that uses both", async () => {
-    const base = fields(vip("10.0.0.10", "web", { holder: "n1" }));
-    const virtualips = [{ ...base, spec: { ...fields(base["spec"]), bgp: {} } }];
-    const session = sessionFor({ ...HEALTHY_CLUSTER, virtualips, ...reports(IDLE, { announced: ["10.0.0.10"] }) });
-    const text = renderExplanation(await explainSubject(session, "web"), plain);
+    const text = renderExplanation(await explainSubject(sessionFor(bothModes()), "web"), plain);
     expect(text).toMatch(/announced by n1 on eth0.*✓ BGP +10.0.0.10 is announced by n2.*arping.*import policy/s);
   });
 
@@ -191,6 +243,32 @@ describe("doctor", () => {
     expect((await check(changes)).filter(({ message }) => message.includes(text))).toMatchObject([{ isGood }]);
   });
 
+  const IBGP = { bgppeers: [peer({ localASN: 65_000 })] };
+  const inNodeSubnet = (spec: object) => ({
+    ippools: [pool("lan", ["192.0.2.10"], { bgp: {} }), pool("near", ["10.0.0.8/30"], spec)],
+  });
+
+  test.each<readonly [string, Lists, RegExp | undefined]>([
+    ["a BGP-only pool in the nodes' subnet", inNodeSubnet({ bgp: {} }), /^IPPool near: 10.0.0.8.*Add l2: {}/],
+    ["a pool with both modes in the nodes' subnet", inNodeSubnet({ bgp: {}, l2: {} }), undefined],
+    ["localPreference with eBGP", routes({ localPreference: 0 }), /routes\[0\].localPreference has no effect/],
+    ["localPreference with iBGP", { ...routes({ localPreference: 0 }), ...IBGP }, undefined],
+    ["prepend with iBGP", { ...routes({}, { prepend: 1 }), ...IBGP }, /routes\[1\].prepend has no effect/],
+    ["prepend with eBGP", routes({ prepend: 1 }), undefined],
+    ["a selector that matches no node", routes({}, IN_RACK), /routes\[1\].nodeSelector matches none/],
+    ["a selector that matches a node", { ...routes(IN_RACK), ...N1_IN_RACK }, undefined],
+    [
+      "a route to a peer that the pool leaves out",
+      bgpPool({ peers: ["router"], routes: [{}, { peers: ["tor"] }] }),
+      /routes\[1\].peers/,
+    ],
+    ["BFD that is down", BFD_DOWN, /from n2 .* BFD is down/],
+    ["a BGPPeer that no pool uses", LAYER2_POOL, /^BGPPeer router: no IPPool uses it/],
+  ])("warns only if needed: %s", async (_, changes, expected) => {
+    const warnings = (await check(changes)).filter(({ isWarning }) => isWarning).map(({ message }) => message);
+    expect(warnings).toEqual(expected === undefined ? [] : [expect.stringMatching(expected)]);
+  });
+
   test("compares a failed connection with the NodePort of an announcing node", async () => {
     const snapshot = await read(reports(IDLE, {}));
     const tested = chooseTargets(snapshot).targets.map((target) => ({
@@ -223,11 +301,19 @@ describe("drain", () => {
     ["is drained too", reports({}, { rank: 2 })],
     ["cannot forward traffic", reports({}, { ...IDLE, rank: 3 })],
     ["never announces", reports({}, { ...IDLE, rank: undefined })],
+    ["is not selected by the pool", { ...routes(IN_RACK), ...N1_IN_RACK, ...reports({}, IDLE) }],
     ["has no local endpoint", { ...bgpPool({}, "Local"), endpointslices: [slice("web", "n1")] }],
   ])("names the route that the node keeps if the other node %s", async (_, changes) => {
     const kept = `${ADDRESS} (BGP): no other node is eligible`;
     expect(await drain(sessionFor({ nodes, ...changes }))).toEqual([`node/n1 still announces ${kept}`]);
     expect(await drain({ ...sessionFor(changes), dryRun: "client" })).toContain(`node/n1 would still announce ${kept}`);
+  });
+
+  test("says that it does not affect a pool that only allocates", async () => {
+    expect(await drain(sessionFor({ nodes, ...bgpPool({ peers: [] }), ...reports(IDLE, IDLE) }))).toEqual([
+      expect.stringContaining('The drain does not affect IPPool "lan"'),
+      "node/n1 drained",
+    ]);
   });
 
   test("--dry-run counts on a standby node that does not announce yet", async () => {
@@ -238,4 +324,23 @@ describe("drain", () => {
 
 test("move refuses a BGP-only address", async () => {
   await expect(moveAddresses(sessionFor({}), "web", "n2", () => undefined)).rejects.toThrow("uses only BGP");
+});
+
+test("move does not suggest a drain for an address that another program announces", async () => {
+  const move = moveAddresses(sessionFor(bgpPool({ peers: [] })), "web", "n2", () => undefined);
+  await expect(move).rejects.toThrow(/another program must announce its addresses$/);
+});
+
+test("move says that the routes of an address with both modes stay", async () => {
+  const lines: string[] = [];
+  await moveAddresses({ ...sessionFor(bothModes()), dryRun: "client" }, "web", "n2", (line) => lines.push(line));
+  expect(lines).toEqual(["10.0.0.10: n1 → n2 (dry run)", expect.stringContaining("The BGP routes stay")]);
+});
+
+test("watch reports a change of the announcing nodes, without the reason of an earlier layer 2 move", async () => {
+  const [base] = (await read(bothModes())).vips;
+  const announcedBy = (bgpNodes: string | undefined) => base && { ...base, bgpNodes };
+  expect(detectMove(announcedBy("n1, n2"), announcedBy("n2"))).toMatchObject({ what: "BGP: n1, n2 → n2", why: "" });
+  expect(detectMove(announcedBy("n2"), announcedBy(undefined))?.what).toBe("BGP: n2 → <none>");
+  expect(detectMove(announcedBy("n2"), announcedBy("n2"))).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 /** Tests the status page in a browser: content, keyboard use, small and large screens, and light and dark themes. */
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
+import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/cluster.ts";
 import { Chromium } from "./chromium.ts";
 import { type ServedPage, servePage, vipAfterFailover } from "./page-server.ts";
@@ -25,12 +26,32 @@ test("shows and highlights a move without a reload", async () => {
     /^10\.0\.0\.10\s+default\/web\s+80\/TCP\s+n1\s+eth0\s+lan/,
   );
   expect(await browser.evaluate(text("#pools"))).toContain("1 of 2 IPv4");
+  expect(await browser.evaluate(text("#side"))).not.toContain("BGP");
   shown.change("virtualips", vipAfterFailover());
   await browser.until("document.querySelector('#addresses mark')");
   expect(await browser.evaluate(text("#addresses .node"))).toBe("n2 moved");
   expect(await browser.evaluate(text("#moves"))).toContain(
     "The previous node stopped replying\nn1 → n2 (holder-unreachable)",
   );
+});
+
+test.each([360, 1440])("lists the BGP sessions, and says why one is down, in %i px", async (width) => {
+  const address = "2001:db8:1111:2222:3333:4444:5555:6666";
+  const reporting = (name: string, state: object) => {
+    const report = { instance: `${name}/1`, rank: 0, sessions: [{ peer: "top-of-rack", address, ...state }] };
+    return speaker(name, 0, { [BGP_ANNOTATION]: JSON.stringify(report) });
+  };
+  const leases = [
+    reporting("n1", { isEstablished: true, isBfdUp: true }),
+    reporting("n2", { reason: "Refused", message: "The router refused the connection" }),
+  ];
+  shown = await servePage({ ...HEALTHY_CLUSTER, leases });
+  await browser.open(shown.url, { width });
+  await browser.until(READY);
+  expect(await browser.evaluate(text("#sessions"))).toMatch(/Established, BFD up\s+n1\s.*Down \(Refused\)\s+n2/s);
+  expect(await browser.evaluate(text("#problems"))).toContain("is down: The router refused the connection");
+  expect(await browser.evaluate("document.documentElement.scrollWidth")).toBe(width);
+  expect(await browser.evaluate(CONTRAST)).toBeGreaterThan(4.5);
 });
 
 test("renders user input as text and fetches nothing from other origins", async () => {
