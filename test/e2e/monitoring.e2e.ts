@@ -85,8 +85,10 @@ describe("monitoring", () => {
 
     const told = async () => ((await prometheus.firing()).includes("BerthFailover") ? true : undefined);
     await lab.waitFor("the alert about the failover", told, { timeoutMs: 60_000 });
+    // This cluster has no BGPPeer.
+    const layer2 = queries.filter(({ expr }) => !/_(bgp|bfd)_/.test(expr));
     const shown = async () => {
-      const answers = await Promise.all(queries.map(async ({ expr }) => ((await isAnswered(expr)) ? [] : [expr])));
+      const answers = await Promise.all(layer2.map(async ({ expr }) => ((await isAnswered(expr)) ? [] : [expr])));
       if (answers.flat().length > 0) throw new Error(`no data for ${answers.flat().join("; ")}`);
       return true;
     };
