@@ -8,8 +8,6 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createLeaseExpiryCheck, type LeaseView } from "./view.ts";
 
 const MAX_NODES_PER_MESSAGE = 8;
-const BFD_DOWN =
-  "BFD is down, so the router detects a dead node only after the hold time. Enable BFD for the nodes on the router, and allow its UDP packets";
 
 export interface NodeReport extends BgpReport {
   readonly node: string;
@@ -82,10 +80,9 @@ export function formatSessionRow({ peer, address, isEstablished, reason, isBfdUp
 
 /** Describes the sessions that are down or have a warning. Nodes with the same message share a line. */
 export function describeSessions(sessions: readonly NodeSession[]): readonly string[] {
-  return groupSessions(sessions).flatMap(({ peer, address, isEstablished, reason, message, isBfdUp, nodes }) => {
-    const problem = message || (isEstablished && isBfdUp === false ? BFD_DOWN : reason);
-    if (isEstablished && problem === "") return [];
+  return groupSessions(sessions).flatMap(({ peer, address, isEstablished, reason, message, nodes }) => {
+    if (isEstablished && message === "") return [];
     const ends = `from ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)}${address === "" ? "" : ` to ${address}`}`;
-    return `The BGP session ${ends} (BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${problem}`;
+    return `The BGP session ${ends} (BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${message || reason}`;
   });
 }

@@ -72,7 +72,10 @@ const LAYER2_POOL = { ippools: [pool("lan", ["192.0.2.10-192.0.2.20"])], virtual
 const IN_RACK = { nodeSelector: { matchLabels: { rack: "a" } } };
 const N1_IN_RACK = { nodes: [node("n1", { rack: "a" }), node("n2")] };
 const routes = (...entries: readonly Json[]) => bgpPool({ routes: entries });
-const BFD_DOWN = reports({ sessions: [{ ...UP, isBfdUp: true }] }, { sessions: [{ ...UP, isBfdUp: false }] });
+const BFD_DOWN = reports(
+  { sessions: [{ ...UP, isBfdUp: true }] },
+  { sessions: [{ ...UP, isBfdUp: false, message: "BFD is down" }] },
+);
 
 function bothModes(): Lists {
   const base = fields(vip("10.0.0.10", "web", { holder: "n1" }));
