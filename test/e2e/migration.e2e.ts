@@ -1,15 +1,13 @@
 /** Migrates from a real MetalLB to Berth with the commands from docs/migrating.md. */
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { archivePath, root } from "../../scripts/image/names.ts";
+import { archivePath } from "../../scripts/image/names.ts";
 import { type Metallb, prepareMetallb } from "../lab/addons/metallb.ts";
-import { runOrThrow } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, manifestPath, target } from "./berth.ts";
 import type { ServiceOptions } from "./manifests.ts";
 import { installMetallb, metallbObject, uninstallMetallb } from "./metallb.ts";
+import { followMigrationSteps, importMetallb } from "./migration-steps.ts";
 import { Tenant } from "./tenant.ts";
 
 const CONFIGURATION = [
@@ -63,24 +61,13 @@ afterAll(async () => {
 
 const addresses = () => Promise.all(names.map((name) => tenant.addresses(name, name === "both" ? 2 : 1)));
 
-async function followThePage(): Promise<void> {
-  const cli = [process.execPath, join(root, "cli/main.ts"), "--kubeconfig", lab.kubeconfigPath];
-  const pools = await runOrThrow([...cli, "import", "metallb"]);
-  const page = await readFile(join(root, "docs/migrating.md"), "utf8");
-  const section = page.split("\n## ").find((text) => text.startsWith("From MetalLB")) ?? "";
-  for (const command of section.match(/(?<=^ {4}kubectl ).*/gm) ?? []) {
-    const args = command.replace("pools.yaml", "-").split(" ");
-    await runOrThrow([lab.kubectlPath, ...args], { cwd: root, input: pools, timeoutMs: 180_000 });
-  }
-}
-
 test("every Service keeps its addresses throughout, and in the end only Berth announces them", async () => {
   const before = await addresses();
   const all = [...new Set(before.flat())];
   for (const address of all) await berth.waitUntilReachable("c1", target(address));
   const watches = names.map((name) => tenant.watchAddresses(name));
   try {
-    await followThePage();
+    await followMigrationSteps(lab, await importMetallb(lab));
     await berth.ready();
     await uninstallMetallb(berth, metallb);
     await tenant.expectReachable(...all);
