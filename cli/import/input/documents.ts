@@ -93,9 +93,12 @@ function describeSyntaxError(text: string, { reason, mark }: YAMLException): str
   if (/\{\{|\{%|^#@/m.test(text)) {
     return "templates are not supported. Import the rendered output (for example from `helm template`), or import from the cluster";
   }
-  const excerpt =
-    line.trim() === "" || SECRET_PATTERN.test(line) ? "" : ` (${JSON.stringify(line.trim().slice(0, 60))})`;
-  return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${excerpt}: ${reason}. Fix the line, or import from the cluster`;
+  // The parser's reason can quote the value too, and a value can start on the line after its key.
+  const previous = lines[(mark?.line ?? 0) - 1] ?? "";
+  const isSecret = SECRET_PATTERN.test(line) || /passw/i.test(previous);
+  const excerpt = line.trim() === "" || isSecret ? "" : ` (${JSON.stringify(line.trim().slice(0, 60))})`;
+  const detail = isSecret && /alias|tag/.test(reason) ? "a value that starts with * or ! needs quotes" : reason;
+  return `invalid YAML or JSON at line ${(mark?.line ?? 0) + 1}${excerpt}: ${detail}. Fix the line, or import from the cluster`;
 }
 
 /**

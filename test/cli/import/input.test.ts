@@ -152,6 +152,11 @@ describe("reports the file, document, field, value and remedy for invalid input"
       content: "a: 1\npassword: 'geheim\n",
       problem: /^(?!.*geheim).*invalid YAML or JSON/,
     },
+    ...["*geheim", "!geheim x", "!ge!heim x", "\n  'geheim' x"].map((value) => ({
+      what: `the password ${JSON.stringify(value)}`,
+      content: `a: 1\npassword: ${value}\n`,
+      problem: /^(?!.*(ge!|heim)).*invalid YAML or JSON/,
+    })),
     {
       what: "a Helm template",
       content: "spec:\n  addresses: {{ .Values.range }}\n",
