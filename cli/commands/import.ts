@@ -23,7 +23,7 @@ export function addImportCommand(program: Command, openSession: OpenSession): vo
     )
     .option("-R, --recursive", "Also read subdirectories")
     .description(
-      "Convert another load balancer's configuration to IPPools and print them for kubectl apply. Makes no changes",
+      "Convert another load balancer's configuration to IPPools and BGPPeers, and print them for kubectl apply. Makes no changes",
     )
     .action(async (product: Product, files: readonly string[], { filename = [], recursive }: ImportOptions) => {
       const paths = [...filename, ...files];

@@ -1,5 +1,6 @@
 /**
- * The core of `kubectl berth import`: converts another load balancer's configuration into IPPools and Service patches.
+ * The core of `kubectl berth import`: converts another load balancer's configuration into IPPools, BGPPeers and
+ * Service patches.
  *
  * Messages for the user are collected in a `Report`. `addNote` takes the note's subject ("" for the whole import), and
  * `addProblem` takes a location in the input and the offending value ("" for none).
@@ -9,10 +10,13 @@ import type { ReservedAddress } from "../../controller/pools/reserved-addresses.
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { PeerDraft } from "./bgp/peer-fields.ts";
+import { importPeers, type PeerObject } from "./bgp/peers.ts";
+import { fitRoutes } from "./bgp/routes.ts";
 import { type FoundConfig, type FoundObject, findConfig, type ProductMatchers, type Source } from "./input/find.ts";
 import { addNote, addProblem, deduplicate, type Note, type Problem, type Report } from "./input/report.ts";
 import { type ClusterFacts, checkPools, readClusterFacts } from "./pools/checks.ts";
-import { readPlacement } from "./pools/placement.ts";
+import { readPlacement, restrictToNodes } from "./pools/placement.ts";
 import {
   buildPoolObject,
   formatHostCidr,
@@ -32,9 +36,10 @@ import {
   readKubeVipPools,
   readKubeVipUse,
 } from "./products/kube-vip.ts";
-import { findMetallbSpeakers, metallbMatchers, readMetallbPools } from "./products/metallb.ts";
+import { findMetallbSpeakers, metallbMatchers, readMetallbPeers, readMetallbPools } from "./products/metallb.ts";
 import { metallbServiceRules } from "./products/metallb-services.ts";
 import { openelbMatchers, openelbServiceRules, readOpenelbPools, readOpenelbUse } from "./products/openelb.ts";
+import { readOpenelbPeers } from "./products/openelb-bgp.ts";
 import { findPurelbSpeakers, purelbMatchers, purelbServiceRules, readPurelbPools } from "./products/purelb.ts";
 import type { ServiceRules } from "./services/migration.ts";
 import { noteRecordedUse, type RecordedUse } from "./services/recorded-use.ts";
@@ -44,8 +49,8 @@ import { formatImportYaml } from "./write.ts";
 export type Product = "metallb" | "openelb" | "purelb" | "kube-vip" | "cilium";
 
 export interface ImportResult {
-  /** The IPPools, followed by merge patches for Services. Apply them in this order before Berth's controller starts. */
-  readonly objects: readonly (PoolObject | ServicePatch)[];
+  /** The IPPools and BGPPeers, then merge patches for Services. Apply them in this order before Berth's controller starts. */
+  readonly objects: readonly (PoolObject | PeerObject | ServicePatch)[];
   /** How Berth will behave differently and what to do about it, most important first. */
   readonly notes: readonly Note[];
   /**
@@ -55,7 +60,7 @@ export interface ImportResult {
   readonly problems: readonly Problem[];
   /**
    * The whole result as one file for `kubectl apply`, with notes, problems and Service patch commands as comments. If
-   * there are problems, the IPPools are commented out too, so that piping the output into kubectl is harmless.
+   * there are problems, the objects are commented out too, so that piping the output into kubectl is harmless.
    */
   readonly yaml: string;
 }
@@ -67,6 +72,8 @@ interface ProductImporter {
   readonly serviceRules: ServiceRules;
   /** Reads the product's pools under their original names. `namePools` later adds a valid IPPool name to each. */
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
+  /** Reads the product's BGP peers. Absent if the import does not convert its BGP settings. */
+  readonly readPeers?: (report: Report, found: FoundConfig) => readonly PeerDraft[];
   /** Finds what decides the nodes that announce. The default is `found.speakers`. */
   readonly findSpeakers?: (found: FoundConfig) => readonly FoundObject[];
   /** Reads the address use that the product records outside Services. */
@@ -82,15 +89,18 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
     matchers: metallbMatchers,
     serviceRules: metallbServiceRules,
     readPools: readMetallbPools,
+    readPeers: readMetallbPeers,
     findSpeakers: findMetallbSpeakers,
-    command: "kubectl get ipaddresspools,l2advertisements,bgpadvertisements,daemonsets,nodes,services -A -o yaml",
+    command:
+      "kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities,daemonsets,nodes,services -A -o yaml",
   },
   openelb: {
     matchers: openelbMatchers,
     serviceRules: openelbServiceRules,
     readPools: readOpenelbPools,
+    readPeers: readOpenelbPeers,
     readRecordedUse: readOpenelbUse,
-    command: "kubectl get eips,daemonsets,nodes,services -A -o yaml",
+    command: "kubectl get eips,bgpconfs,bgppeers.network.kubesphere.io,daemonsets,nodes,services -A -o yaml",
   },
   purelb: {
     matchers: purelbMatchers,
@@ -129,8 +139,11 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const found = findConfig(sources, matchers, report);
   const services = parseUniqueServices(report, found.services);
   const cluster = readClusterFacts(found.clusterObjects, services);
-  const restrictToSpeakers = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
-  const pools = namePools(report, readPools(report, found)).map(restrictToSpeakers);
+  const speakerNodes = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
+  const restrictToSpeakers = (pool: NamedPool) => restrictToNodes(pool, speakerNodes);
+  const named = namePools(report, readPools(report, found));
+  const peers = importPeers(report, (to) => importer.readPeers?.(to, found) ?? [], named, speakerNodes);
+  const pools = named.map((pool) => fitRoutes(report, restrictToSpeakers(pool), peers));
   const findOwner = checkPools(report, pools, cluster);
   const reserved = [...cluster.nodeAddresses, ...(importer.readReservedAddresses?.(found) ?? [])];
   const plan = migrateServices(report, services, {
@@ -153,10 +166,10 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
     noteServicesNotChecked(report, pools, command);
   const [notes, problems] = [deduplicate(report.notes), deduplicate(report.problems)];
   return {
-    objects: [...objects, ...plan.patches],
+    objects: [...objects, ...peers.objects, ...plan.patches],
     notes,
     problems,
-    yaml: formatImportYaml(serviceRules.product, objects, plan.patches, notes, problems),
+    yaml: formatImportYaml(serviceRules.product, objects, peers, plan.patches, notes, problems),
   };
 }
 
@@ -232,7 +245,10 @@ function createPoolsForUnpooled(
       autoAssign: false,
     });
     const nodeHint = nodeAddresses.length > 0 ? "" : ". Remove any that belong to a node: Berth never assigns those";
-    const text = `This pool contains Service addresses that are not in any imported pool. Exclude them from your DHCP server's range. If a pool is missing from the input, import it too${nodeHint}`;
+    const bgpHint = pools.some(({ bgp }) => bgp)
+      ? ". To announce them by BGP instead of ARP and NDP, add spec.bgp: {}"
+      : "";
+    const text = `This pool contains Service addresses that are not in any imported pool. Exclude them from your DHCP server's range. If a pool is missing from the input, import it too${nodeHint}${bgpHint}`;
     addNote(report, `IPPool ${name}`, text);
   }
   return created;

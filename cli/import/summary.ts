@@ -7,8 +7,10 @@ const MAX_LINES_PER_KIND = 50;
 
 /** A failed import lists only its errors, because its warnings describe an incomplete result. */
 export function formatImportSummary({ objects, notes, problems }: ImportResult): string {
-  const poolCount = objects.filter(({ kind }) => kind === "IPPool").length;
-  const patchCount = objects.length - poolCount;
+  const countKind = (kind: string) => objects.filter((object) => object.kind === kind).length;
+  const [peerCount, patchCount] = [countKind("BGPPeer"), countKind("Service")];
+  const converted =
+    count(countKind("IPPool"), "pool") + (peerCount === 0 ? "" : ` and ${count(peerCount, "BGP peer")}`);
   const patches = `Before Berth's controller starts, run the ${count(patchCount, "kubectl patch command")} in the comments at the end of the output.`;
   const lines =
     problems.length > 0
@@ -21,7 +23,7 @@ export function formatImportSummary({ objects, notes, problems }: ImportResult):
         ]
       : [
           ...list("warning", notes.map(formatNote)),
-          `Converted ${count(poolCount, "pool")} with ${count(notes.length, "warning")}. The cluster was not changed.`,
+          `Converted ${converted} with ${count(notes.length, "warning")}. The cluster was not changed.`,
           ...(patchCount === 0 ? [] : [patches]),
         ];
   return lines.map(escapeControlCharacters).join("\n");

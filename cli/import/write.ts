@@ -1,9 +1,10 @@
 /**
  * Formats the result of an import as a file for `kubectl apply`. Notes appear as comments next to their subject, and
- * Service patches as commented-out commands.
+ * Secrets and Service patches as commented-out commands.
  */
 import { dump } from "js-yaml";
 import { escapeControlCharacters, shellQuote } from "../output/text.ts";
+import type { ImportedPeers } from "./bgp/peers.ts";
 import { formatNote, type Note, type Problem } from "./input/report.ts";
 import type { PoolObject } from "./pools/pools.ts";
 import type { ServicePatch } from "./services/services.ts";
@@ -15,37 +16,45 @@ const INCOMPLETE_WARNING =
 export function formatImportYaml(
   sourceLoadBalancer: string,
   pools: readonly PoolObject[],
+  peers: ImportedPeers,
   patches: readonly ServicePatch[],
   notes: readonly Note[],
   problems: readonly Problem[],
 ): string {
-  const poolSubjects = new Set(pools.map((pool) => `IPPool ${pool.metadata.name}`));
-  const generalNotes = notes.filter(({ about: subject }) => !poolSubjects.has(subject));
+  const objects = [...pools, ...peers.objects];
+  const subjectOf = ({ kind, metadata }: (typeof objects)[number]) => `${kind} ${metadata.name}`;
+  const objectSubjects = new Set(objects.map(subjectOf));
+  const generalNotes = notes.filter(({ about: subject }) => !objectSubjects.has(subject));
   const header = [
-    formatComment(`Berth IPPools imported from ${sourceLoadBalancer}.`),
+    formatComment(
+      `Berth IPPools${peers.objects.length > 0 ? " and BGPPeers" : ""} imported from ${sourceLoadBalancer}.`,
+    ),
     ...(problems.length === 0 ? [] : [formatComment(INCOMPLETE_WARNING)]),
     ...problems.map(({ text }) => formatBullet(text)),
     ...generalNotes.map((note) => formatBullet(formatNote(note))),
   ];
   const notesBySubject = Map.groupBy(notes, ({ about }) => about);
-  const documents = pools.map((pool) => {
-    const poolNotes = notesBySubject.get(`IPPool ${pool.metadata.name}`) ?? [];
-    const text = dump(pool, { lineWidth: -1, noRefs: true });
+  const documents = objects.map((object) => {
+    const objectNotes = notesBySubject.get(subjectOf(object)) ?? [];
+    const text = dump(object, { lineWidth: -1, noRefs: true });
     return [
-      ...poolNotes.map((note) => formatBullet(note.text)),
+      ...objectNotes.map((note) => formatBullet(note.text)),
       problems.length === 0 ? text : text.replace(/^/gm, "# ").replace(/# $/, ""),
     ].join("");
   });
-  const commands = patches.map((patch) => `# ${patchCommand(patch)}\n`);
-  const footer =
-    commands.length === 0
-      ? []
-      : [
-          [formatComment("Run these commands to patch Services before the Berth controller starts."), ...commands].join(
-            "",
-          ),
-        ];
+  const footer = [
+    ...formatCommands("Run these commands to create the Secrets for the BGP passwords.", peers.secretCommands),
+    ...formatCommands(
+      "Run these commands to patch Services before the Berth controller starts.",
+      patches.map(patchCommand),
+    ),
+  ];
   return [header.join(""), ...documents, ...footer].join("---\n");
+}
+
+/** Returns one document of comments, or none. Commands are not wrapped, so that they can be copied. */
+function formatCommands(heading: string, commands: readonly string[]): readonly string[] {
+  return commands.length === 0 ? [] : [formatComment(heading) + commands.map((command) => `# ${command}\n`).join("")];
 }
 
 /** Returns the `kubectl patch` command for one Service, quoted for a POSIX shell. */

@@ -22,6 +22,8 @@ interface Resource {
   readonly namespace?: string;
   /** The import works without it, so a missing permission is only a warning. */
   readonly isOptional?: boolean;
+  /** Read only if the cluster does not serve `apiVersion`, because it lacks fields. */
+  readonly olderVersion?: string;
 }
 
 const resources = (apiVersion: string, ...kinds: readonly string[]): readonly Resource[] =>
@@ -46,6 +48,16 @@ const CONFIG_RESOURCES: Readonly<Record<Product, readonly Resource[]>> = {
       "CiliumBGPPeeringPolicy",
     ),
   ],
+};
+
+/** Optional, because a layer 2 import does not need them. */
+const BGP_RESOURCES: Readonly<Partial<Record<Product, readonly Resource[]>>> = {
+  metallb: [
+    { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", olderVersion: "metallb.io/v1beta1" },
+    ...resources("metallb.io/v1beta1", "BFDProfile", "Community"),
+    ...resources("frrk8s.metallb.io/v1beta1", "FRRConfiguration"),
+  ],
+  openelb: resources("network.kubesphere.io/v1alpha2", "BgpConf", "BgpPeer"),
 };
 
 const CILIUM_SETTINGS: Resource = { apiVersion: "v1", kind: "ConfigMap", isOptional: true };
@@ -115,9 +127,10 @@ async function namingPath<T>(name: string, read: () => Promise<T>): Promise<T> {
 /** Throws "not-found" if the cluster has no configuration for the product. */
 export async function readProductConfig(api: KubeApi, product: Product): Promise<readonly Source[]> {
   const listAll = (all: readonly Resource[]) => Promise.all(all.map((resource) => listResource(api, resource)));
+  const bgp = (BGP_RESOURCES[product] ?? []).map((resource) => ({ ...resource, isOptional: true }));
   const [config, context] = await withProgress(
     "reading the cluster",
-    Promise.all([listAll(CONFIG_RESOURCES[product]), listAll(CONTEXT_RESOURCES)]),
+    Promise.all([listAll(CONFIG_RESOURCES[product]), listAll([...bgp, ...CONTEXT_RESOURCES])]),
   );
   if (product === "metallb" && !config.some(hasObjects)) config.push(...(await listMetallbConfigMaps(api, context)));
   if (product === "cilium")
@@ -150,7 +163,7 @@ function hasObjects(source: Source): source is SourceList {
 /** The API server leaves the kind out of list items, so it is added here. */
 async function listResource(
   api: KubeApi,
-  { apiVersion, kind, isOptional, ...scope }: Resource,
+  { apiVersion, kind, isOptional = false, olderVersion, ...scope }: Resource,
   query: Readonly<Record<string, string>> = {},
 ): Promise<Source> {
   const plural = `${kind.toLowerCase().replace(/y$/, "ie")}s`;
@@ -161,7 +174,10 @@ async function listResource(
       objects: (await listItems(api, name, query)).map((item) => ({ ...fields(item), apiVersion, kind })),
     };
   } catch (thrown) {
-    if (BerthError.from(thrown).code === "not-found") return { name, objects: [] };
+    if (BerthError.from(thrown).code === "not-found")
+      return olderVersion === undefined
+        ? { name, objects: [] }
+        : listResource(api, { ...scope, apiVersion: olderVersion, kind, isOptional }, query);
     if (!isOptional || !isForbidden(thrown)) throw thrown;
     return { name, warning: `Not checked, because you do not have permission to list ${plural}` };
   }

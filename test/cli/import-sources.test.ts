@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "@jest/globals";
 import { importFrom } from "../../cli/import/import.ts";
 import { MAX_INPUT_BYTES } from "../../cli/import/input/limits.ts";
+import { formatImportSummary } from "../../cli/import/summary.ts";
 import { readFiles, readProductConfig } from "../../cli/io/import-sources.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
@@ -80,6 +81,34 @@ test("warns if it may not list Nodes, and fails if it may not list Services", as
   const { notes } = importFrom("metallb", await readProductConfig(without("nodes"), "metallb"));
   expect(notes).toContainEqual({ about: "/api/v1/nodes", text: expect.stringContaining("permission to list nodes") });
   await expect(readProductConfig(without("services"), "metallb")).rejects.toThrow("forbidden");
+});
+
+describe("MetalLB's BGPPeers", () => {
+  const peer = (name: string) => ({ metadata: { name }, spec: { myASN: 1, peerASN: 2, peerAddress: "10.0.1.1" } });
+  const api = fakeApiFor({ ipaddresspools: [POOL], bgpadvertisements: [ADVERTISEMENT] });
+  const importWith = async (lists: Readonly<Record<string, () => Promise<Json>>>) => {
+    const get: KubeApi["get"] = (path) => lists[path]?.() ?? api.get(path);
+    return importFrom("metallb", await readProductConfig({ ...api, get }, "metallb"));
+  };
+  const older = {
+    "/apis/metallb.io/v1beta1/bgppeers": async () => ({ items: [peer("older")] }),
+    "/apis/berth.dev/v1alpha1/bgppeers": async () => ({ items: [peer("berth")] }),
+  };
+  const CURRENT = "/apis/metallb.io/v1beta2/bgppeers";
+
+  test("are read as v1beta2, and as v1beta1 only if the cluster has nothing newer", async () => {
+    const current = await importWith({ ...older, [CURRENT]: async () => ({ items: [peer("current")] }) });
+    expect(current.objects.map(({ metadata }) => metadata.name)).toEqual(["home", "current"]);
+    expect((await importWith(older)).objects.map(({ metadata }) => metadata.name)).toEqual(["home", "older"]);
+    expect(formatImportSummary(current)).toMatch(/\nConverted 1 pool and 1 BGP peer with \d warnings\.[^\n]*$/);
+  });
+
+  test("give a warning if the user may not list them", async () => {
+    const forbidden = () => Promise.reject(errorFromStatus(403, { message: "forbidden" }));
+    const { notes, problems } = await importWith({ ...older, [CURRENT]: forbidden });
+    expect(problems).toEqual([]);
+    expect(notes).toContainEqual({ about: CURRENT, text: expect.stringContaining("permission to list bgppeers") });
+  });
 });
 
 describe("files", () => {

@@ -54,10 +54,10 @@ export function readInteger(report: Report, at: InputLocation, raw: JsonObject, 
   return undefined;
 }
 
-/** Reads the name of an address pool, given as an object or a list item. A missing name is reported as a problem. */
-export function readName(report: Report, at: InputLocation, raw: Json | undefined): string {
+/** Reads the name of a pool or a peer, given as an object or a list item. A missing name is reported as a problem. */
+export function readName(report: Report, at: InputLocation, raw: Json | undefined, noun = "pool"): string {
   const name = readString(fields(raw)["name"]) ?? "";
-  if (name === "") addProblem(report, childLocation(at, "name"), "", "required value. Give the pool a name");
+  if (name === "") addProblem(report, childLocation(at, "name"), "", `required value. Give the ${noun} a name`);
   return name;
 }
 

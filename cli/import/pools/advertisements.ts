@@ -4,7 +4,7 @@
  */
 import type { L2Rules, LabelSelector, PreferredNodes } from "../../../lib/model/selector.ts";
 import { addNote, type Report } from "../input/report.ts";
-import type { PoolDraft } from "./pools.ts";
+import { isBgpOnly, type PoolDraft } from "./pools.ts";
 import { formatSelector, matchesEverything, mergeSelectors } from "./selectors.ts";
 
 export interface Advertisement {
@@ -85,6 +85,6 @@ export function noteSubnetRequirement(
   pools: readonly PoolDraft[],
 ): readonly PoolDraft[] {
   const text = `A pool outside the nodes' subnets needs spec.l2.interfaces, such as [eth0]. Unlike ${product}, Berth does not announce it otherwise. To find such pools after installing Berth, run: kubectl berth doctor`;
-  if (pools.some(({ l2 }) => (l2?.interfaces.length ?? 0) === 0)) addNote(report, "", text);
+  if (pools.some((pool) => !isBgpOnly(pool) && (pool.l2?.interfaces.length ?? 0) === 0)) addNote(report, "", text);
   return pools;
 }

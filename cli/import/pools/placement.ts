@@ -1,6 +1,6 @@
 /**
  * Carries over the nodes on which another load balancer's speakers run. Berth's speakers run on every node, so the
- * restriction moves into each pool's `l2.nodeSelector`.
+ * restriction moves into each pool's `l2.nodeSelector` and each BGPPeer's `nodeSelector`.
  */
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseNode } from "../../../lib/model/node.ts";
@@ -9,33 +9,42 @@ import { joinWithLimit } from "../../../lib/model/text.ts";
 import { readList, readStringMap } from "../input/fields.ts";
 import { type FoundConfig, type FoundObject, podSpecOf } from "../input/find.ts";
 import { addNote, type Report } from "../input/report.ts";
-import type { PoolDraft } from "./pools.ts";
-import { formatSelector, fromExpressions, matchesEverything, mergeSelectors, toExpressions } from "./selectors.ts";
+import { isBgpOnly, type PoolDraft } from "./pools.ts";
+import {
+  formatSelector,
+  fromExpressions,
+  intersectSelectors,
+  matchesEverything,
+  mergeSelectors,
+  toExpressions,
+} from "./selectors.ts";
 
 /** Berth's speakers select Linux nodes themselves. */
 const OS_LABEL = /^(beta\.)?kubernetes\.io\/os$/;
 /** Taints that Kubernetes sets while a node has a problem or is cordoned. They say nothing about placement. */
 const CONDITION_TAINT = /^node\.kubernetes\.io\//;
 const MAX_NODES_PER_MESSAGE = 5;
-const REMEDY = "To prevent that, label the nodes that should announce, and select the label in spec.l2.nodeSelector";
+const REMEDY =
+  "To prevent that, label the nodes that should announce, and select the label in spec.l2.nodeSelector, or in a BGPPeer's spec.nodeSelector";
 
 /**
- * Returns a function that restricts a pool to the speakers' nodes. `speakers` are DaemonSets, Pods, or the speaker's
+ * Returns the speakers' nodes, or undefined for all nodes. `speakers` are DaemonSets, Pods, or the speaker's
  * section of Helm values, which has the same fields as a pod's spec.
  */
 export function readPlacement(
   report: Report,
   speakers: readonly FoundObject[],
   { clusterObjects }: FoundConfig,
-): <T extends PoolDraft>(pool: T) => T {
+): LabelSelector | undefined {
   const selector = readNodeSelector(report, speakers);
   noteTaints(report, speakers, clusterObjects, selector);
-  if (selector === undefined) return (pool) => pool;
-  return (pool) => {
-    const own = pool.l2?.nodeSelector === undefined ? [] : toExpressions(pool.l2.nodeSelector);
-    const nodeSelector = fromExpressions([...own, ...toExpressions(selector)]);
-    return { ...pool, l2: { interfaces: [], preferred: [], ...pool.l2, nodeSelector } };
-  };
+  return selector;
+}
+
+export function restrictToNodes<T extends PoolDraft>(pool: T, selector: LabelSelector | undefined): T {
+  if (selector === undefined || isBgpOnly(pool)) return pool;
+  const nodeSelector = intersectSelectors(pool.l2?.nodeSelector, selector);
+  return { ...pool, l2: { interfaces: [], preferred: [], ...pool.l2, nodeSelector } };
 }
 
 /** Returns the speakers' workloads or, if the input has none, the given section of the chart's values. */
@@ -54,7 +63,11 @@ function readNodeSelector(report: Report, speakers: readonly FoundObject[]): Lab
   const nodes = `nodes matching ${merged.map(formatSelector).join("; or ")}`;
   const isReadable = !alternatives.includes(undefined);
   if (isReadable && merged.length === 1) {
-    addNote(report, subject, `Runs only on ${nodes}, so the IPPools select these nodes in spec.l2.nodeSelector`);
+    addNote(
+      report,
+      subject,
+      `Runs only on ${nodes}, so the IPPools select these nodes in spec.l2.nodeSelector, and any BGPPeers in spec.nodeSelector`,
+    );
     return merged[0];
   }
   const text = `Runs only on ${isReadable ? nodes : "some nodes"}, which cannot be converted to one label selector. Berth will also announce from the other nodes. ${REMEDY}`;

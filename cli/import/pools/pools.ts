@@ -1,6 +1,7 @@
 /** Builds IPPools from the pools read from another load balancer's configuration. */
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
+import { type BgpRules, bgpRulesJson } from "../../../lib/model/bgp/rules.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { type L2Rules, type LabelSelector, l2RulesJson, labelSelectorJson } from "../../../lib/model/selector.ts";
@@ -23,6 +24,8 @@ export interface PoolDraft {
   readonly serviceSelector?: LabelSelector | undefined;
   /** The nodes and interfaces that may announce the pool's addresses, and which nodes are `preferred`. */
   readonly l2?: L2Rules | undefined;
+  /** Set if the pool uses BGP. It then uses layer 2 only if `l2` is set too. */
+  readonly bgp?: BgpRules | undefined;
   /** How many of its addresses are in use, according to the original pool's status. */
   readonly assignedCount?: number | undefined;
 }
@@ -113,6 +116,10 @@ export function buildPoolObject(pool: NamedPool, isSharedAcrossNamespaces: boole
   return { apiVersion: API_VERSION, kind: "IPPool", metadata: { name: pool.newName }, spec };
 }
 
+export function isBgpOnly({ l2, bgp }: PoolDraft): boolean {
+  return bgp !== undefined && l2 === undefined;
+}
+
 /** Omits fields that have their default value. */
 function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority, ...rest }: PoolDraft): JsonObject {
   const { namespaces = [] } = rest;
@@ -126,7 +133,8 @@ function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority,
     ...(namespaces.length === 0 ? {} : { namespaces }),
     ...(rest.namespaceSelector && { namespaceSelector: labelSelectorJson(rest.namespaceSelector) }),
     ...(rest.serviceSelector && { serviceSelector: labelSelectorJson(rest.serviceSelector) }),
-    ...(Object.keys(l2).length === 0 ? {} : { l2 }),
+    ...(Object.keys(l2).length > 0 || (rest.l2 && rest.bgp) ? { l2 } : {}),
+    ...(rest.bgp && { bgp: bgpRulesJson(rest.bgp) }),
   };
 }
 
@@ -142,7 +150,7 @@ export function shiftPrioritiesAboveZero(drafts: readonly PoolDraft[]): readonly
   );
 }
 
-function isValidName(name: string): boolean {
+export function isValidName(name: string): boolean {
   return name.length <= MAX_NAME_LENGTH && NAME_PATTERN.test(name);
 }
 

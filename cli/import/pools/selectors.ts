@@ -80,6 +80,11 @@ export function fromExpressions(matchExpressions: readonly Expression[]): LabelS
   return toSelector(toRequirements({ matchLabels: {}, matchExpressions }));
 }
 
+/** Returns the selector for the objects that match both. Undefined matches everything. */
+export function intersectSelectors(left: LabelSelector | undefined, right: LabelSelector | undefined): LabelSelector {
+  return fromExpressions([left, right].flatMap((selector) => (selector === undefined ? [] : toExpressions(selector))));
+}
+
 /** Whether no object can match both selectors. False if that cannot be told from the values that one of them lists. */
 export function areDisjoint(left: LabelSelector, right: LabelSelector): boolean {
   const all = [left, right].flatMap(toExpressions);

@@ -5,8 +5,13 @@
  * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object. A
  * `PoolDraft` is an imported pool, expressed in the fields of Berth's IPPool but still under its original name.
  */
+
+import type { BgpRules } from "../../../lib/model/bgp/rules.ts";
 import { asInteger, fields, type Json } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
+import { joinWithLimit } from "../../../lib/model/text.ts";
+import { FieldReader } from "../bgp/field-reader.ts";
+import type { PeerDraft } from "../bgp/peer-fields.ts";
 import {
   noteUnknownFields,
   readBoolean,
@@ -30,17 +35,30 @@ import { mergeAdvertisements, noteSubnetRequirement } from "../pools/advertiseme
 import { speakersOrHelmValues } from "../pools/placement.ts";
 import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import { formatSelector, mergeSelectors, readSelectors } from "../pools/selectors.ts";
-import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
+import {
+  type CommunityAliases,
+  readBgpRules,
+  readCommunityAliases,
+  readPeers,
+  specReader,
+  spellForConfigMap,
+} from "./metallb-bgp.ts";
 import { type L2Advertisement, type PoolMatcher, readAdvertisement, readPoolMatcher } from "./metallb-l2.ts";
 
+const FRR_KIND = "FRRConfiguration";
+
 export const metallbMatchers: ProductMatchers = {
-  isProductObject: (apiVersion) => apiVersion.startsWith("metallb.io/"),
+  isProductObject: (apiVersion, kind) =>
+    apiVersion.startsWith("metallb.io/") || (apiVersion.startsWith("frrk8s.metallb.io/") && kind === FRR_KIND),
   isSettings: (raw) =>
     "address-pools" in raw || "speaker" in raw || ("loadBalancerClass" in raw && "configInline" in raw),
   speakerImage: /metallb.*speaker|(^|\/)speaker([:@]|$)/,
-  /** Recognises a string that contains MetalLB's configuration, such as embedded YAML or a Kustomize patch. */
+  /**
+   * Recognises a string that contains MetalLB's configuration, such as embedded YAML or a Kustomize patch. Calico and
+   * Berth have a kind named BGPPeer too.
+   */
   textPattern:
-    /address-pools["']?\s*:|kind["']?\s*:\s*["']?(IPAddressPool|AddressPool|L2Advertisement|BGPAdvertisement)\b/,
+    /address-pools["']?\s*:|kind["']?\s*:\s*["']?(IPAddressPool|AddressPool|L2Advertisement|BGPAdvertisement)\b|^(?=.*metallb\.io).*kind["']?\s*:\s*["']?(BGPPeer|BFDProfile|Community)\b/s,
   /** The prefix of the settings when they are passed to Helm as individual parameters. */
   helmParameterPrefix: "configInline.",
 };
@@ -48,7 +66,7 @@ export const metallbMatchers: ProductMatchers = {
 const POOL_KINDS = ["IPAddressPool", "AddressPool"];
 /** Kinds that MetalLB writes itself. */
 const STATUS_KINDS = ["ServiceL2Status", "ServiceBGPStatus", "ConfigurationState"];
-const BGP_KINDS = ["BGPPeer", "BGPAdvertisement", "BFDProfile", "Community"];
+const BGP_KINDS = ["BGPPeer", "BGPAdvertisement", "BFDProfile", "Community", FRR_KIND];
 const POOL_FIELDS = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocation", "protocol", "bgpAdvertisements"];
 const CONFIG_MAP_POOL_FIELDS = [
   "name",
@@ -59,6 +77,13 @@ const CONFIG_MAP_POOL_FIELDS = [
   "bgp-advertisements",
 ];
 const CONFIG_MAP_FIELDS = ["address-pools", "peers", "bgp-communities", "bfd-profiles"];
+const MAX_NAMES_PER_MESSAGE = 5;
+
+interface Advertisements {
+  readonly l2: readonly L2Advertisement[];
+  readonly bgp: readonly { readonly appliesTo: PoolMatcher; readonly spec: FieldReader }[];
+  readonly aliases: CommunityAliases;
+}
 
 export function readMetallbPools(report: Report, found: FoundConfig): readonly PoolDraft[] {
   noteUnknownKinds(report, found.objects, [...POOL_KINDS, ...BGP_KINDS, ...STATUS_KINDS, "L2Advertisement", "MetalLB"]);
@@ -66,14 +91,16 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   const ofKind = (...kinds: readonly string[]) =>
     objects.filter(({ raw }) => kinds.includes(readString(raw["kind"]) ?? ""));
   const pools = ofKind(...POOL_KINDS);
-  const advertisements = ofKind("L2Advertisement").map((object) => readAdvertisement(report, object));
-  const bgpMatchers = ofKind("BGPAdvertisement").map((object) => readPoolMatcher(report, object));
+  const advertisements = {
+    l2: ofKind("L2Advertisement").map((object) => readAdvertisement(report, object)),
+    bgp: ofKind("BGPAdvertisement").map((object) => ({
+      appliesTo: readPoolMatcher(report, object),
+      spec: specReader(report, object),
+    })),
+    aliases: readCommunityAliases(ofKind("Community")),
+  };
   noteMissingPools(report, ofKind("L2Advertisement", "BGPAdvertisement"), pools);
-  noteBgpSettings(
-    report,
-    "MetalLB",
-    ofKind(...BGP_KINDS).map(({ at }) => at.object),
-  );
+  noteFrrConfigurations(report, found.objects);
   noteLoadBalancerClass(report, [
     ...ofKind("MetalLB").map(({ raw }) => fields(raw["spec"])["loadBalancerClass"]),
     ...found.settings.map(({ raw }) => raw["loadBalancerClass"]),
@@ -81,7 +108,7 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
       .flatMap(({ raw }) => readStrings(findSpeakerContainer(raw, metallbMatchers)?.["args"]))
       .map((argument) => /^--lb-class=(.*)/.exec(argument)?.[1]),
   ]);
-  const drafts = readValidItems(report, pools, (object) => readPool(report, object, advertisements, bgpMatchers));
+  const drafts = readValidItems(report, pools, (object) => readPool(report, object, advertisements));
   const configMaps = found.settings.filter(({ raw }) => "address-pools" in raw);
   if (pools.length === 0)
     return noteSubnetRequirement(
@@ -93,6 +120,30 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   for (const { at } of configMaps) addNote(report, at.object || at.file, ignoredNote);
   // Priorities are shifted so that none is below 1, the minimum for an IPPool.
   return noteSubnetRequirement(report, "MetalLB", shiftPrioritiesAboveZero(drafts));
+}
+
+export function readMetallbPeers(report: Report, found: FoundConfig): readonly PeerDraft[] {
+  const objects = keepMetallbNamespace(report, found.objects);
+  const configMaps = objects.some(isPool) ? [] : found.settings.filter(({ raw }) => "address-pools" in raw);
+  return readPeers(report, objects, configMaps);
+}
+
+function isPool({ raw }: FoundObject): boolean {
+  return POOL_KINDS.includes(readString(raw["kind"]) ?? "");
+}
+
+/** Prints only names, because the objects can contain passwords. MetalLB's speakers write one for each node. */
+function noteFrrConfigurations(report: Report, objects: readonly FoundObject[]): void {
+  const names = objects.filter(({ raw }) => raw["kind"] === FRR_KIND).map(({ at }) => at.object);
+  if (names.length === 0) return;
+  const isGenerated = (name: string) => name.startsWith(`${FRR_KIND} metallb-`);
+  const text =
+    "Not imported. Recreate its neighbors as BGPPeers if Berth should announce to them. Berth does not receive routes, and cannot share a router with frr-k8s on the same node";
+  for (const name of names) if (!isGenerated(name)) addNote(report, name, text);
+  const generated = joinWithLimit(names.filter(isGenerated), MAX_NAMES_PER_MESSAGE);
+  const remedy =
+    "frr-k8s keeps these sessions open after MetalLB's speakers stop. Stop it too before you apply the BGPPeers";
+  if (generated !== "") addNote(report, generated, `Not imported, because MetalLB generates them. ${remedy}`);
 }
 
 /** MetalLB's operator takes the speakers' placement from a MetalLB object. */
@@ -112,9 +163,10 @@ export function findMetallbSpeakers(found: FoundConfig): readonly FoundObject[] 
  * one that contains the pools. If several contain pools, it is the one that also has other MetalLB objects, such as
  * advertisements, or else metallb-system.
  */
-function keepMetallbNamespace(report: Report, objects: readonly FoundObject[]): readonly FoundObject[] {
+function keepMetallbNamespace(report: Report, all: readonly FoundObject[]): readonly FoundObject[] {
+  // frr-k8s has its own namespace.
+  const objects = all.filter(({ raw }) => raw["kind"] !== FRR_KIND);
   const namespaceOf = ({ raw }: FoundObject): string => readString(fields(raw["metadata"])["namespace"]) ?? "";
-  const isPool = ({ raw }: FoundObject): boolean => POOL_KINDS.includes(readString(raw["kind"]) ?? "");
   const namespacesOf = (subset: readonly FoundObject[]) => [
     ...new Set(subset.map(namespaceOf).filter((name) => name !== "")),
   ];
@@ -145,12 +197,7 @@ function keepMetallbNamespace(report: Report, objects: readonly FoundObject[]): 
   return objects.filter((object) => !others.includes(object));
 }
 
-function readPool(
-  report: Report,
-  found: FoundObject,
-  advertisements: readonly L2Advertisement[],
-  bgpMatchers: readonly PoolMatcher[],
-): PoolDraft {
+function readPool(report: Report, found: FoundObject, advertisements: Advertisements): PoolDraft {
   const { raw, at } = found;
   const spec = fields(raw["spec"]);
   const location = childLocation(at, "spec");
@@ -159,8 +206,12 @@ function readPool(
   const labels = readStringMap(fields(raw["metadata"])["labels"]);
   const status = fields(raw["status"]);
   const isLegacy = raw["kind"] === "AddressPool";
-  const usesBgp = isLegacy ? spec["protocol"] === "bgp" : bgpMatchers.some((matches) => matches(name, labels));
-  if (usesBgp) noteBgpPool(report, `IPPool ${name}`, "MetalLB");
+  const matching = advertisements.bgp.filter(({ appliesTo }) => appliesTo(name, labels)).map(({ spec }) => spec);
+  const bgp = isLegacy
+    ? readLegacyBgpRules(name, specReader(report, found), advertisements.aliases)
+    : matching.length === 0
+      ? undefined
+      : readBgpRules(name, matching, advertisements.aliases);
   return {
     at,
     name,
@@ -168,9 +219,15 @@ function readPool(
     autoAssign: readBoolean(report, location, spec, "autoAssign") ?? true,
     avoidBuggyIPs: readBoolean(report, location, spec, "avoidBuggyIPs"),
     ...readServiceAllocation(report, found, name),
-    l2: isLegacy ? undefined : readL2Rules(report, name, labels, advertisements, usesBgp),
+    l2: isLegacy ? undefined : readL2Rules(report, name, labels, advertisements.l2, bgp !== undefined),
+    bgp,
     assignedCount: (asInteger(status["assignedIPv4"]) ?? 0) + (asInteger(status["assignedIPv6"]) ?? 0),
   };
+}
+
+/** An AddressPool, or a pool in the ConfigMap, has one protocol and contains its advertisements. */
+function readLegacyBgpRules(name: string, pool: FieldReader, aliases: CommunityAliases): BgpRules | undefined {
+  return pool.text("protocol") === "bgp" ? readBgpRules(name, pool.items("bgpAdvertisements"), aliases) : undefined;
 }
 
 function readL2Rules(
@@ -185,7 +242,7 @@ function readL2Rules(
   if (matching.length > 0) return mergeAdvertisements(report, noteSubject, "MetalLB", matching);
   if (advertisements.length > 0 && !usesBgp) {
     const text =
-      "No advertisement selects this pool, so MetalLB does not announce its addresses. Berth will announce them";
+      "No advertisement selects this pool, so MetalLB does not announce its addresses. Berth will announce them. If another program such as Calico does that, set spec.bgp.peers to []";
     addNote(report, noteSubject, text);
   }
   if (advertisements.length === 0 && !usesBgp) {
@@ -227,32 +284,30 @@ function readServiceAllocation(report: Report, { raw, at }: FoundObject, name: s
 /** Reads the ConfigMap format of MetalLB 0.12 and earlier, which also appears as `configInline` in Helm values. */
 function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
   noteUnknownFields(report, at.object || at.file, at, raw, CONFIG_MAP_FIELDS);
-  const usedBgpFields = CONFIG_MAP_FIELDS.slice(1).filter(
-    (field) => Object.keys(fields(raw[field])).length + readList(raw[field]).length > 0,
-  );
-  noteBgpSettings(
-    report,
-    "MetalLB",
-    usedBgpFields.map((field) => childLocation(at, field).path),
-  );
+  const aliases = new Map(Object.entries(readStringMap(raw["bgp-communities"])));
   const list = childLocation(at, "address-pools");
   const items = readList(raw["address-pools"]).map((item, index) => ({ item, at: childLocation(list, index) }));
-  return readValidItems(report, items, ({ item, at: location }) => readConfigMapPool(report, item, location));
+  return readValidItems(report, items, ({ item, at: location }) => readConfigMapPool(report, item, location, aliases));
 }
 
-function readConfigMapPool(report: Report, item: Json, itemAt: FoundObject["at"]): PoolDraft {
+function readConfigMapPool(
+  report: Report,
+  item: Json,
+  itemAt: FoundObject["at"],
+  aliases: CommunityAliases,
+): PoolDraft {
   const raw = fields(item);
   const name = readName(report, itemAt, raw);
   // An item's index does not tell the user which pool an error is about.
   const at = { ...itemAt, object: [itemAt.object, name && `pool ${name}`].filter(Boolean).join(", ") };
   noteUnknownFields(report, `IPPool ${name}`, at, raw, CONFIG_MAP_POOL_FIELDS);
-  if (readString(raw["protocol"]) === "bgp") noteBgpPool(report, `IPPool ${name}`, "MetalLB");
   return {
     at,
     name,
     ranges: readRanges(report, `IPPool ${name}`, childLocation(at, "addresses"), raw["addresses"]),
     autoAssign: readBoolean(report, at, raw, "auto-assign") ?? true,
     avoidBuggyIPs: readBoolean(report, at, raw, "avoid-buggy-ips"),
+    bgp: readLegacyBgpRules(name, new FieldReader(report, `IPPool ${name}`, at, raw, spellForConfigMap), aliases),
   };
 }
 

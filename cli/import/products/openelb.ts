@@ -20,7 +20,6 @@ import { readRanges } from "../pools/addresses.ts";
 import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import type { ServiceRules } from "../services/migration.ts";
 import type { RecordedUse } from "../services/recorded-use.ts";
-import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
 
 /**
  * How to recognise OpenELB's configuration in the input. It has only objects, and no settings in ConfigMaps or Helm
@@ -31,7 +30,7 @@ export const openelbMatchers: ProductMatchers = {
     apiVersion.startsWith("network.kubesphere.io/") && ["Eip", "BgpConf", "BgpPeer"].includes(kind),
   isSettings: () => false,
   speakerImage: /openelb-speaker/,
-  textPattern: /kind["']?\s*:\s*["']?Eip\b/,
+  textPattern: /kind["']?\s*:\s*["']?(Eip|BgpConf|BgpPeer)\b/,
 };
 
 const ANNOTATION_DOMAIN = /^[a-z0-9.-]*\b(openelb|porter)\.kubesphere\.io\//;
@@ -71,11 +70,6 @@ function readAnnotation(
 
 export function readOpenelbPools(report: Report, { objects }: FoundConfig): readonly PoolDraft[] {
   const eips = objects.filter(({ raw }) => raw["kind"] === "Eip");
-  noteBgpSettings(
-    report,
-    "OpenELB",
-    objects.filter((object) => !eips.includes(object)).map(({ at }) => at.object),
-  );
   if (objects.length > 0) {
     const text = `OpenELB handles only Services with the ${OPT_IN_ANNOTATION} annotation. Berth handles every LoadBalancer Service without a class. To limit Berth to class berth.dev/l2, set BERTH_CLASS_LESS=false`;
     addNote(report, "", text);
@@ -132,13 +126,16 @@ function readEip(report: Report, { raw, at }: FoundObject): PoolDraft {
     addNote(report, noteSubject, text);
   }
   const priority = readInteger(report, location, spec, "priority") ?? 0;
+  const protocol = readString(spec["protocol"]) || "bgp";
   return {
     at,
     name,
     ranges: readRanges(report, noteSubject, childLocation(location, "address"), spec["address"]),
     autoAssign: !isDisabled && (isDefault || isNamespaceScoped),
     ...(isDefault || !isNamespaceScoped ? {} : { ...namespaceScope, priority }),
-    l2: readInterface(report, noteSubject, spec, { raw, at }),
+    ...(protocol === "bgp"
+      ? { bgp: { peers: undefined } }
+      : { l2: readInterface(report, noteSubject, protocol, spec, { raw, at }) }),
   };
 }
 
@@ -150,14 +147,10 @@ function readNamespaceSelector(spec: JsonObject): LabelSelector | undefined {
 function readInterface(
   report: Report,
   noteSubject: string,
+  protocol: string,
   spec: JsonObject,
   { at }: FoundObject,
 ): L2Rules | undefined {
-  const protocol = readString(spec["protocol"]) || "bgp";
-  if (protocol === "bgp") {
-    noteBgpPool(report, noteSubject, "OpenELB");
-    return undefined;
-  }
   if (protocol !== "layer2" && protocol !== "vip") {
     addProblem(report, childLocation(at, "spec.protocol"), protocol, "must be one of: layer2, vip, bgp");
   }

@@ -41,6 +41,7 @@ spec:
   aggregationLength: 28
   aggregationLengthV6: 124
   localPref: 150
+  asPathPrepend: 2
   communities: [inside]
   ipAddressPools: [routed]
   ipAddressPoolSelectors: [{ matchLabels: { by: bgp } }]
@@ -67,7 +68,6 @@ spec:
   bfdProfile: quick
   enableGracefulRestart: true
   ebgpMultiHop: true
-  vrf: red
   disableMP: false
   dualStackAddressFamily: true
 ---
@@ -75,6 +75,11 @@ apiVersion: metallb.io/v1beta2
 kind: BGPPeer
 metadata: { name: unnumbered, namespace: metallb-system }
 spec: { myASN: 64500, dynamicASN: external, interface: eth2, passwordSecret: { name: peer, namespace: metallb-system } }
+---
+apiVersion: metallb.io/v1beta2
+kind: BGPPeer
+metadata: { name: red, namespace: metallb-system }
+spec: { myASN: 64500, peerASN: 64501, peerAddress: 192.0.2.253, vrf: red }
 ---
 apiVersion: metallb.io/v1beta1
 kind: BFDProfile

@@ -167,40 +167,6 @@ describe("converts a pool's L2Advertisements to its l2 block", () => {
   });
 });
 
-describe("BGP", () => {
-  test("converts a BGP pool with a note, and names the peer objects without their values", () => {
-    const peer = object("BGPPeer", "tor", {
-      myASN: 64512,
-      peerASN: 64513,
-      peerAddress: "10.0.0.1",
-      password: "geheim",
-    });
-    const all = ["BFDProfile", "Community"].map((kind) => object(kind, "x", {}));
-    const routed = object("BGPAdvertisement", "out", { ipAddressPools: ["a"], localPref: 100 });
-    const { pools, notes, yaml } = runImport("metallb", joinDocuments(pool("a"), peer, routed, ...all));
-    expect(pools).toEqual({ a: { addresses: ADDRESSES } });
-    expect(notes).toContainEqual(
-      expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP\. The import does/),
-    );
-    expect(notes).toContainEqual(
-      expect.stringContaining("BGPPeer tor, BGPAdvertisement out, BFDProfile x, Community x"),
-    );
-    expect(yaml).not.toContain("geheim");
-  });
-
-  test.each([
-    {
-      name: "an AddressPool",
-      content: object("AddressPool", "a", { protocol: "bgp", addresses: ADDRESSES, bgpAdvertisements: null }),
-    },
-    { name: "the old ConfigMap", content: "address-pools: [{ name: a, protocol: bgp, addresses: [10.0.0.0/28] }]" },
-  ])("recognises a BGP pool by its protocol in $name", ({ content }) => {
-    const { pools, notes } = runImport("metallb", content);
-    expect(pools).toEqual({ a: { addresses: ADDRESSES } });
-    expect(notes).toContainEqual(expect.stringMatching(/^IPPool a: MetalLB announces this pool's addresses over BGP/));
-  });
-});
-
 describe("the legacy ConfigMap", () => {
   test("converts every pool field", () => {
     const pools = `address-pools:\n- addresses: ["10.0.0.0/28"]\n  name: a\n  protocol: layer2\n  auto-assign: off\n  avoid-buggy-ips: true\n`;
@@ -216,17 +182,6 @@ describe("the legacy ConfigMap", () => {
     );
     expect(pools).toEqual({ a: { addresses: ADDRESSES } });
     expect(notes).toContainEqual(expect.stringMatching(/^1\.yaml: address-pools was not imported/));
-  });
-
-  test("mentions peers without revealing their secrets", () => {
-    const { notes, yaml } = runImport(
-      "metallb",
-      "peers: [{ peer-address: 10.0.0.1, password: geheim }]\naddress-pools: [{ name: a, protocol: layer2, addresses: [10.0.0.0/28] }]",
-    );
-    expect(notes).toContainEqual(
-      expect.stringMatching(/^Not imported, because the import does not convert BGP: peers\./),
-    );
-    expect(yaml).not.toContain("geheim");
   });
 
   test("replaces invalid Kubernetes names with unused ones and updates the Services", () => {

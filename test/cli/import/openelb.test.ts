@@ -56,8 +56,8 @@ describe("converts an Eip to an IPPool", () => {
     {
       name: "treats an Eip without a protocol as BGP",
       spec: { protocol: null, interface: "eth0" },
-      becomes: { autoAssign: false },
-      note: /OpenELB announces this pool's addresses over BGP/,
+      becomes: { autoAssign: false, bgp: {} },
+      note: /no BGPPeer was imported/,
     },
     {
       name: "assigns automatically in the Eip's namespaces",
@@ -101,13 +101,6 @@ describe("converts an Eip to an IPPool", () => {
     expect(runImport("openelb", eip("a", { protocol: "l2" })).problems).toEqual([
       '1.yaml, document 1, Eip a, spec.protocol "l2": must be one of: layer2, vip, bgp',
     ]);
-  });
-
-  test("lists the BGP objects in a note", () => {
-    const peer = object("network.kubesphere.io/v1alpha2", "BgpPeer", "tor", { conf: { authPassword: "geheim" } });
-    const { notes, yaml } = runImport("openelb", joinDocuments(eip("a"), peer));
-    expect(notes).toContainEqual(expect.stringContaining("BgpPeer tor"));
-    expect(yaml).not.toContain("geheim");
   });
 });
 

@@ -1,5 +1,6 @@
 /**
- * Runs an import and returns its output. Every IPPool is validated against the schema, the model and the controller.
+ * Runs an import and returns its output. Every object is validated against its schema, and every IPPool also against
+ * the model and the controller.
  */
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
@@ -12,6 +13,8 @@ import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
 export interface ImportOutput {
   /** IPPool specs by name. */
   readonly pools: Readonly<Record<string, JsonObject>>;
+  /** BGPPeer specs by name. */
+  readonly peers: Readonly<Record<string, JsonObject>>;
   /** Merge patches by `namespace/name`: annotations, and the fields of the spec. */
   readonly services: Readonly<Record<string, JsonObject>>;
   /** Each note is `about: text`, or only the text. */
@@ -21,6 +24,7 @@ export interface ImportOutput {
 }
 
 const schema = schemaOf(readCrd("ippool.yaml"));
+const peerSchema = schemaOf(readCrd("bgppeer.yaml"));
 
 /** Imports `contents` as the files 1.yaml, 2.yaml and so on. */
 export function runImport(product: Product, ...contents: readonly (string | Uint8Array)[]): ImportOutput {
@@ -28,11 +32,14 @@ export function runImport(product: Product, ...contents: readonly (string | Uint
   const { objects, notes, problems, yaml } = importFrom(product, files);
   const pools = objects.filter((one) => one.kind === "IPPool");
   for (const pool of pools) expectValid(pool as unknown as Json);
+  const peers = objects.filter((one) => one.kind === "BGPPeer");
+  for (const peer of peers) expect(violations(peerSchema, { ...peer })).toEqual([]);
   const written = loadAll(yaml).flatMap((document) => document ?? []);
-  expect(written).toEqual(problems.length === 0 ? pools : []);
+  expect(written).toEqual(problems.length === 0 ? [...pools, ...peers] : []);
   const patches = objects.flatMap((one) => (one.kind === "Service" ? [one] : []));
   return {
     pools: Object.fromEntries(pools.map(({ metadata, spec }) => [metadata.name, fields(spec as Json)])),
+    peers: Object.fromEntries(peers.map(({ metadata, spec }) => [metadata.name, spec])),
     services: Object.fromEntries(
       patches.map(({ metadata: { namespace, name, annotations }, spec }) => [
         `${namespace}/${name}`,

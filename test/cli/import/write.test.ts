@@ -47,7 +47,8 @@ test("puts a pool's notes above it, other notes at the top and commands at the e
     { about: "", text: "look" },
     { about: "Service x/s", text: "is there" },
   ];
-  expect(formatImportYaml("MetalLB", [pool], [patch], notes, [])).toBe(`# Berth IPPools imported from MetalLB.
+  const peers = { objects: [], newNames: new Map(), secretCommands: [] };
+  expect(formatImportYaml("MetalLB", [pool], peers, [patch], notes, [])).toBe(`# Berth IPPools imported from MetalLB.
 # - look
 # - Service x/s: is there
 ---
