@@ -35,6 +35,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
   announcing: 60,
   "bgp-faults": 240,
+  "bgp-routes": 50,
   "broken-update": 420,
   cli: 90,
   diagnosis: 150,
