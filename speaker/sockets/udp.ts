@@ -17,6 +17,7 @@ export type UdpSocket = Socket;
 
 const SO_BINDTODEVICE = 25;
 const EADDRINUSE = 98;
+const SOCK_FPROG_BYTES = 16;
 const TTL_MAX = 255;
 /** SKF_NET_OFF: a socket filter reads the IP header at this offset. */
 const IP_HEADER = -0x10_0000;
@@ -71,17 +72,16 @@ function setOption(fd: number, name: string, [level, option]: readonly [number, 
 
 /** A filter is needed because IP_MINTTL has no effect on UDP. */
 function attachTtlFilter(fd: number, ttlOffset: number): void {
-  // Each row is a struct sock_filter: { u16 code; u8 jt; u8 jf; } and k.
-  const program = Int32Array.from(
-    [
-      [0x30, IP_HEADER + ttlOffset], // Load the TTL.
-      [0x15 | (1 << 24), TTL_MAX], // Skip one instruction unless it is 255.
-      [0x06, 0xffff], // Accept.
-      [0x06, 0], // Drop.
-    ].flat(),
-  );
-  const instructions = new Uint8Array(program.buffer);
-  // struct sock_fprog { u16 len; struct sock_filter *filter; }
-  const fprog = new Uint8Array(BigUint64Array.of(BigInt(program.length / 2), pointerTo(instructions)).buffer);
+  // One buffer holds the struct sock_fprog and the instructions that it points to, which keeps them alive in the call.
+  // An instruction is { u16 code; u8 jt; u8 jf; u32 k; }.
+  const instructions = [
+    [0x30, IP_HEADER + ttlOffset], // Load the TTL.
+    [0x15 | (1 << 24), TTL_MAX], // Skip one instruction unless it is 255.
+    [0x06, 0xffff], // Accept.
+    [0x06, 0], // Drop.
+  ];
+  const { buffer } = Int32Array.of(instructions.length, 0, 0, 0, ...instructions.flat());
+  const fprog = new Uint8Array(buffer, 0, SOCK_FPROG_BYTES);
+  new DataView(buffer).setBigUint64(8, pointerTo(fprog) + BigInt(SOCK_FPROG_BYTES), true);
   setOption(fd, "SO_ATTACH_FILTER", [SOL_SOCKET, SO_ATTACH_FILTER], fprog);
 }

@@ -2,8 +2,8 @@
  * The state machine of one BFD session in asynchronous mode (RFC 5880 section 6.8). A step changes the state in place.
  *
  * A session can outlast its process. The old process's last packet raises the multiplier, so that the router waits. The
- * new process listens before it sends, and resumes a session that the router still has up. AdminDown would not do: FRR 8
- * takes it for a failure and drops the routes.
+ * new process listens before it sends, and resumes a session that the router still has up. AdminDown would not do:
+ * FRR 8.4 and BIRD 2.0 take it for a failure and drop the routes.
  */
 import type { BfdTimers } from "../../../lib/model/bgp/peer.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
