@@ -4,6 +4,7 @@
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
+import { CEASE_BFD_DOWN, ceaseFor, type StopCause } from "./cease.ts";
 import {
   BFD_DOWN,
   CLOSED_BY_ROUTER,
@@ -49,17 +50,7 @@ const KEEP_CAUSE_MS = 330_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const NO_ROUTES: ReadonlySet<string> = new Set();
 
-/**
- * The Cease subcodes (RFC 4486). A router drops the routes on any of them, and unlike after other errors, BIRD accepts a
- * new session at once.
- */
-const CEASE_SUBCODES = { shutdown: 2, removed: 3, reconfigured: 6 } as const;
-/** RFC 9384. */
-const CEASE_BFD_DOWN = 10;
-const SHUTDOWN_TEXT = new TextEncoder().encode("the Berth speaker is stopping");
-
-/** "restart" closes without a NOTIFICATION, which makes the router keep the routes (RFC 4724). */
-export type StopCause = keyof typeof CEASE_SUBCODES | "restart";
+export type { StopCause };
 
 export type SessionInput =
   | { readonly type: "routes"; readonly routes: Routes }
@@ -204,12 +195,6 @@ function applyInput(step: Step, input: SessionInput): void {
     default:
       assertNever(input);
   }
-}
-
-function ceaseFor(cause: StopCause): Notification | undefined {
-  if (cause === "restart") return undefined;
-  const data = cause === "shutdown" ? [SHUTDOWN_TEXT.length, ...SHUTDOWN_TEXT] : [];
-  return { code: 6, subcode: CEASE_SUBCODES[cause], data };
 }
 
 function runTimers(step: Step, connection: Connection | undefined): void {
