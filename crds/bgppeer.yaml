@@ -93,10 +93,10 @@ spec:
                           + (self.startsWith('::ffff:') ? ": use dotted decimal for IPv4" : "")
                       # An IPv6 link-local address is unusable without a zone. An IPv4 one needs none, and some hosting
                       # providers' routers have one.
-                      - rule: "!isIP(self) || ip(self).isGlobalUnicast() || (ip(self).family() == 4 && ip(self).isLinkLocalUnicast())"
-                        message: "must not be a multicast, broadcast, loopback, unspecified or IPv6 link-local address"
+                      - rule: "!isIP(self) || ip(self).isGlobalUnicast() || ip(self).isLoopback() || (ip(self).family() == 4 && ip(self).isLinkLocalUnicast())"
+                        message: "must not be a multicast, broadcast, unspecified or IPv6 link-local address"
                         messageExpression: >-
-                          "'" + self + "' is a multicast, broadcast, loopback, unspecified or IPv6 link-local address:
+                          "'" + self + "' is a multicast, broadcast, unspecified or IPv6 link-local address:
                           use another address of the router, or omit addresses to peer with the default gateways"
                 interface:
                   type: string

@@ -26,7 +26,7 @@ export function planSessions({ peers, gateways, passwords }: SessionInputs): Ses
   const configs: SessionConfig[] = [];
   const impossible: SessionReport[] = [];
   const warnings = new Map<string, string>();
-  for (const { meta, addresses, port, asn, localAsn, holdSeconds, restartSeconds } of peers) {
+  for (const { meta, addresses, port, asn, localAsn, holdSeconds, restartSeconds, sourceInterface } of peers) {
     const peer = meta.name;
     const reportImpossible = (address: string, reason: string, message: string) =>
       impossible.push({ peer, address, isEstablished: false, reason, message });
@@ -43,7 +43,7 @@ export function planSessions({ peers, gateways, passwords }: SessionInputs): Ses
         reportImpossible(address, "DuplicatePeer", `BGPPeer ${first.peer} has the same router. ${remedy}`);
       } else if (problem !== undefined && password === undefined)
         reportImpossible(address, problem.reason, problem.message);
-      else configs.push({ peer, address, port, asn, localAsn, holdSeconds, restartSeconds, password });
+      else configs.push({ peer, address, port, asn, localAsn, holdSeconds, restartSeconds, password, sourceInterface });
     }
   }
   return { configs, impossible, warnings };

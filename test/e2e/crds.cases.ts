@@ -334,6 +334,7 @@ function peerCase(spec: { readonly [key: string]: Json }, ...refusal: readonly s
 export const peerCases: readonly CrdCase[] = [
   peerCase({ asn: 1 }),
   peerCase({ asn: 4_294_967_294, addresses: ["10.0.0.1", "fd00::1", "169.254.0.1"], restartSeconds: 0 }),
+  peerCase({ asn: 1, addresses: ["127.0.0.1", "::1"] }),
   peerCase({ asn: 1, interface: "eth1.100", bfd: {}, passwordSecret: "bgp-password" }),
   peerCase({}, "spec.asn: Required value"),
   peerCase({ asn: 1, interface: "eth1", addresses: ["10.0.0.1"] }, "spec.interface", "remove one of them"),

@@ -9,9 +9,13 @@ const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20 | 0x40;
 
 /** In the kernel's order, which puts an interface's primary IPv4 address first. Throws if a system call fails. */
 export function readInterfaceAddresses(): readonly InterfaceAddress[] {
-  const addresses = Object.entries(networkInterfaces()).flatMap(([interfaceName, entries = []]) =>
-    entries.map(({ address }) => parseIp(address)).flatMap((ip) => (ip.ok ? [{ interfaceName, ip: ip.value }] : [])),
-  );
+  const addresses = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
+    // An IPv4 address can have a label such as "lo:1".
+    const [interfaceName = ""] = label.split(":");
+    return entries
+      .map(({ address }) => parseIp(address))
+      .flatMap((ip) => (ip.ok ? [{ interfaceName, ip: ip.value }] : []));
+  });
   // The file does not exist on a node without IPv6.
   const lines = addresses.some(({ ip }) => ip.family === 6)
     ? readFileSync("/proc/net/if_inet6", "utf8").split("\n")

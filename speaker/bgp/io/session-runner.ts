@@ -1,11 +1,18 @@
 /** Runs one session's state machine with a real connection and timer, and reports its state in the log and in metrics. */
+import { formatIp } from "../../../lib/address/ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
+import { parseGateways, readRoutes4, readRoutes6 } from "../../host/gateways.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
-import { socketSetupFailure } from "../protocol/failures.ts";
-import { type InterfaceAddress, selectLocalAddresses } from "../protocol/local-addresses.ts";
+import { noSourceAddress, SOURCE_ADDRESS_REMOVED, socketSetupFailure } from "../protocol/failures.ts";
+import {
+  globalAddressesOf,
+  type InterfaceAddress,
+  isLoopback,
+  selectLocalAddresses,
+} from "../protocol/local-addresses.ts";
 import { encodeMessage, type Message } from "../protocol/messages.ts";
 import {
   type SessionEffect,
@@ -88,13 +95,13 @@ export class SessionRunner {
   #run(effect: SessionEffect): void {
     switch (effect.type) {
       case "connect":
-        this.#connect(this.config.password, () => this.#readAddresses());
+        this.#connect(this.config.password, () => this.#updateLocalAddresses());
         break;
       case "probe":
         this.#connect(undefined, () => this.#step({ type: "probe-opened" }));
         break;
       case "read-addresses":
-        this.#readAddresses();
+        this.#updateLocalAddresses();
         break;
       case "send":
         this.#connection?.write(this.#encode(effect.messages));
@@ -114,12 +121,18 @@ export class SessionRunner {
   }
 
   #connect(password: string | undefined, onConnect: () => void): void {
+    if (this.config.sourceInterface !== undefined) this.#readAddresses();
+    const sources = this.#sourceAddresses();
+    if (sources?.length === 0) {
+      this.#step({ type: "failed", failure: noSourceAddress(this.config) });
+      return;
+    }
     const onClose = (error: NodeJS.ErrnoException | undefined) => {
       this.#options.log.debug({ ...this.#labels, error }, "BGP connection failed or was closed");
       this.#step({ type: "closed", errorCode: error?.code });
     };
     try {
-      const options = { ...this.config, password };
+      const options = { ...this.config, password, source: sources?.[0] };
       this.#connection = new TcpConnection(options, {
         onConnect,
         onData: (bytes) => this.#step({ type: "data", bytes }),
@@ -131,15 +144,33 @@ export class SessionRunner {
     }
   }
 
+  #updateLocalAddresses(): void {
+    const { config } = this;
+    this.#readAddresses();
+    this.#localAddress = this.#connection?.localAddress || this.#localAddress;
+    if (this.#sourceAddresses()?.includes(this.#localAddress) === false) {
+      this.#step({ type: "failed", failure: SOURCE_ADDRESS_REMOVED });
+      return;
+    }
+    const defaultInterfaces = isLoopback(config.address) ? [...parseGateways(readRoutes4(), readRoutes6()).keys()] : [];
+    const node = { node: this.#options.node, addresses: this.#addresses, defaultInterfaces };
+    this.#step({ type: "addresses", local: selectLocalAddresses(config, this.#localAddress, node) });
+  }
+
   #readAddresses(): void {
     try {
       this.#addresses = readInterfaceAddresses();
     } catch (error) {
-      this.#options.log.warn({ ...this.#labels, error }, "Failed to read the node's addresses for BGP next hops");
+      this.#options.log.warn({ ...this.#labels, error }, "Failed to read the node's addresses for BGP");
     }
-    this.#localAddress = this.#connection?.localAddress || this.#localAddress;
-    const local = selectLocalAddresses(this.#options.node, this.#localAddress, this.#addresses);
-    this.#step({ type: "addresses", local });
+  }
+
+  /** The source interface's addresses of the router's family, best first. Undefined without a source interface. */
+  #sourceAddresses(): readonly string[] | undefined {
+    const { address, sourceInterface } = this.config;
+    if (sourceInterface === undefined) return undefined;
+    const all = globalAddressesOf(sourceInterface, this.#addresses).map(formatIp);
+    return all.filter((source) => source.includes(":") === address.includes(":"));
   }
 
   /** Also counts the messages as sent. */

@@ -24,6 +24,8 @@ export interface ConnectionOptions {
   readonly port: number;
   /** See `SessionConfig.password`. */
   readonly password: string | undefined;
+  /** The local address. If undefined, the kernel chooses it. */
+  readonly source: string | undefined;
 }
 
 /** None of these is called synchronously, or after `close`. */
@@ -41,8 +43,8 @@ export class TcpConnection {
   #events: ConnectionEvents | undefined;
 
   /** Throws if the socket cannot be created, for example on a node without IPv6. */
-  constructor({ address, port, password }: ConnectionOptions, events: ConnectionEvents) {
-    const [host = "", zone] = address.split("%");
+  constructor(options: ConnectionOptions, events: ConnectionEvents) {
+    const [host = ""] = options.address.split("%");
     const buffer = new Uint8Array(READ_BUFFER_BYTES);
     const callback = (length: number) => {
       this.#events?.onData(buffer.subarray(0, length));
@@ -52,7 +54,7 @@ export class TcpConnection {
     };
     this.#events = events;
     this.#socket = new Socket({
-      handle: createSocket(host, zone, password),
+      handle: createSocket(options),
       onread: { buffer, callback },
       noDelay: true,
       keepAlive: true,
@@ -64,7 +66,7 @@ export class TcpConnection {
     });
     this.#closed = new Promise((resolve) => this.#socket.on("close", () => resolve()));
     this.#socket.on("close", () => this.#events?.onClose(error));
-    this.#socket.connect({ host, port }, () => this.#events?.onConnect());
+    this.#socket.connect({ host, port: options.port }, () => this.#events?.onConnect());
   }
 
   /** With a zone if it is link-local. */
@@ -92,9 +94,10 @@ export class TcpConnection {
 }
 
 /** Sets the options that must apply to the SYN. The zone is one of them, because Node.js rejects some interface names. */
-function createSocket(host: string, zone: string | undefined, password: string | undefined): BoundSocket {
+function createSocket({ address, password, source }: ConnectionOptions): BoundSocket {
+  const [host = "", zone] = address.split("%");
   const family = host.includes(":") ? 6 : 4;
-  const socket = new BoundSocket({ host: family === 4 ? "0.0.0.0" : "::" });
+  const socket = new BoundSocket({ host: source ?? (family === 4 ? "0.0.0.0" : "::") });
   const setOption = (name: string, level: number, option: number, value: Uint8Array) =>
     checkSyscall(`setsockopt(${name})`, libc.setsockopt(socket.fd(), level, option, value, value.length));
   try {

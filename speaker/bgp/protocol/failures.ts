@@ -9,6 +9,7 @@ export const SESSION_DOWN_REASONS = [
   "Connecting",
   "Unreachable",
   "Refused",
+  "NoSourceAddress",
   "RouterHasNoPassword",
   "TimeoutWithPassword",
   "ClosedByRouter",
@@ -63,6 +64,17 @@ export function socketFailure({ port, password }: SessionConfig, errorCode: stri
 export function socketSetupFailure(cause: string): Failure {
   return { reason: "Unreachable", message: `the node cannot create the socket: ${cause}` };
 }
+
+export function noSourceAddress({ address, sourceInterface }: SessionConfig): Failure {
+  const problem = `is missing or down, or has no global IPv${address.includes(":") ? 6 : 4} address`;
+  const message = `the node's interface ${sourceInterface} ${problem}; add one, or correct spec.sourceInterface`;
+  return { reason: "NoSourceAddress", message };
+}
+
+export const SOURCE_ADDRESS_REMOVED: Failure = {
+  reason: "Connecting",
+  message: "the session's address was removed from spec.sourceInterface, so the node is connecting again",
+};
 
 export const ROUTER_HAS_NO_PASSWORD: Failure = {
   reason: "RouterHasNoPassword",

@@ -2,12 +2,28 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { eventually } from "./bgp-harness.ts";
-import { EBGP, ROUTER4, ROUTES, requireRoot, setUp, tearDown, VIP4, VIP6 } from "./bgp-peering.ts";
+import {
+  CONFIGS,
+  createLink,
+  createNamespace,
+  EBGP,
+  ROUTER4,
+  ROUTES,
+  requireRoot,
+  setUp,
+  startRouter,
+  tearDown,
+  VIP4,
+  VIP6,
+} from "./bgp-peering.ts";
+import { run } from "./namespaces.ts";
 
 jest.setTimeout(120_000);
 beforeAll(requireRoot);
 afterAll(tearDown);
 
+/** Enough for the engine to start and to retry on a busy machine. */
+const SLOW_MS = 30_000;
 /** As long as Linux allows. */
 const PASSWORD = "s3cret".padEnd(80, "x");
 const WITH_PASSWORD = { frr: [`password ${PASSWORD}`], bird: `password "${PASSWORD}";` };
@@ -24,7 +40,7 @@ test.concurrent("tells password mistakes apart, and opens no session without the
   ];
   engine.configure(configs, [VIP4]);
   const reasons = ["TimeoutWithPassword", "RouterHasNoPassword", "Refused", "Unreachable"];
-  await eventually(() => expect(engine.sessions.map(({ reason }) => reason)).toEqual(reasons), 30_000);
+  await eventually(() => expect(engine.sessions.map(({ reason }) => reason)).toEqual(reasons), 2 * SLOW_MS);
   expect(engine.sessions[3]?.message).toContain("requires no BGP password");
   const metrics = await engine.metrics();
   expect(metrics).not.toContain('direction="sent"');
@@ -40,4 +56,49 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
     startEngine().configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
   });
+
+  test.concurrent("two hops away, gets the session and the next hops from the source interface", async () => {
+    const { node, namespace: middle } = createLink();
+    const namespace = createNamespace();
+    run(`ip -n ${middle} link add eth1 up type veth peer name eth0 netns ${namespace}`);
+    run(`ip -n ${namespace} link set eth0 up`);
+    run(`ip netns exec ${middle} sysctl -qw net.ipv4.ip_forward=1`);
+    run(`ip -n ${middle} addr add 198.18.0.1/24 dev eth1`);
+    run(`ip -n ${namespace} addr add 198.18.0.9/24 dev eth0`);
+    run(`ip -n ${node} route add 198.18.0.0/24 via ${ROUTER4}`);
+    run(`ip -n ${middle} route add 198.51.100.0/24 via 192.0.2.1`);
+    run(`ip -n ${namespace} route add 198.51.100.0/24 via 198.18.0.1`);
+    const config = CONFIGS[kind]({ ...EBGP, neighbour: "198.51.100.1", isMultihop: true });
+    const { startEngine, showRoute } = await startRouter(kind, config, { node, namespace });
+    const engine = startEngine();
+    const expectReason = (reason: string) =>
+      eventually(() => expect(engine.sessions).toMatchObject([{ reason }]), SLOW_MS);
+
+    engine.configure([sessionConfig("198.18.0.9", { sourceInterface: "lo" })], [VIP4, VIP6]);
+    await expectReason("NoSourceAddress");
+    run(`ip -n ${node} addr add 2001:db8:1::1/128 dev lo nodad`);
+    run(`ip -n ${node} addr add 198.51.100.1/32 dev lo label lo:bgp`);
+    await expectReason("");
+    await eventually(async () => expect(await showRoute()).toMatch(/(next_hop:|^) +198\.51\.100\.1\b/m));
+    await eventually(async () => expect(await showRoute(VIP6)).toContain("2001:db8:1::1"));
+    if (kind === "bird") return;
+
+    // The connection itself would survive this.
+    run(`ip -n ${node} addr add 198.51.100.1/32 dev to_router`);
+    run(`ip -n ${node} addr del 198.51.100.1/32 dev lo`);
+    await expectReason("NoSourceAddress");
+  });
+});
+
+test.concurrent.each([
+  ["127.0.0.1", 64_500],
+  ["::1", 64_512],
+])("BIRD on the node itself, at %s with AS %i, gets the node's addresses as next hops", async (address, asn) => {
+  const { node } = createLink();
+  run(`ip -n ${node} route add default via ${ROUTER4}`);
+  const config = CONFIGS.bird({ ...EBGP, asn, neighbour: address, isMultihop: true }).replace(ROUTER4, "192.0.2.1");
+  const { startEngine, showRoute } = await startRouter("bird", config, { node, namespace: node });
+  startEngine().configure([sessionConfig(address, { asn })], [VIP4, VIP6]);
+  await eventually(async () => expect(await showRoute()).toContain("next_hop: 192.0.2.1"), SLOW_MS);
+  await eventually(async () => expect(await showRoute(VIP6)).toContain("next_hop: 2001:db8::1"));
 });
