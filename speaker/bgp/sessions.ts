@@ -5,11 +5,21 @@ import type { SessionReport } from "../../lib/model/bgp/report.ts";
 import type { SessionConfig } from "./engine.ts";
 import type { PasswordState } from "./passwords.ts";
 
+/** The result of router discovery on one interface. */
+export interface LinkRouters {
+  /** Link-local, with the zone. */
+  readonly addresses: readonly string[];
+  /** "unusable" if the interface is missing or down, or has no link-local address. */
+  readonly state: "searching" | "searched" | "unusable";
+}
+
 export interface SessionInputs {
   /** Those that select this node, sorted by name. If several name the same router, the first gets the session. */
   readonly peers: readonly BGPPeer[];
   /** The node's default gateways, for BGPPeers without addresses. */
   readonly gateways: readonly string[];
+  /** By interface name, for unnumbered BGPPeers. */
+  readonly links: ReadonlyMap<string, LinkRouters>;
   /** By the name of the BGPPeer, for each that has a passwordSecret. */
   readonly passwords: ReadonlyMap<string, PasswordState>;
 }
@@ -22,19 +32,22 @@ export interface SessionPlan {
   readonly warnings: ReadonlyMap<string, string>;
 }
 
-export function planSessions({ peers, gateways, passwords }: SessionInputs): SessionPlan {
+export function planSessions({ peers, gateways, links, passwords }: SessionInputs): SessionPlan {
   const configs: SessionConfig[] = [];
   const impossible: SessionReport[] = [];
   const warnings = new Map<string, string>();
-  for (const { meta, addresses, port, asn, localAsn, holdSeconds, restartSeconds, sourceInterface } of peers) {
+  for (const { meta, addresses, interfaceName, ...spec } of peers) {
+    const { port, asn, localAsn, holdSeconds, restartSeconds, sourceInterface } = spec;
     const peer = meta.name;
     const reportImpossible = (address: string, reason: string, message: string) =>
       impossible.push({ peer, address, isEstablished: false, reason, message });
     const { password, problem } = passwords.get(peer) ?? {};
     if (problem !== undefined && problem.reason !== "Connecting")
       warnings.set(peer, `the speaker uses the last known password until it restarts, because ${problem.message}`);
-    const routers = new Set(addresses.length > 0 ? addresses.map(canonicalAddress) : gateways);
-    if (routers.size === 0) reportImpossible("", "NoGateway", "the node has no default gateway. Set spec.addresses");
+    const link = links.get(interfaceName ?? "");
+    const routers = new Set(link?.addresses ?? (addresses.length > 0 ? addresses.map(canonicalAddress) : gateways));
+    if (routers.size === 0)
+      impossible.push({ peer, address: "", isEstablished: false, ...explainNoRouter(interfaceName, link) });
     for (const address of routers) {
       // A router accepts one session from each address, so two would keep resetting each other.
       const first = configs.find((other) => other.address === address && other.port === port);
@@ -66,6 +79,22 @@ export function describeLostPeer(plan: SessionPlan, running: readonly SessionRep
       !plan.configs.some((config) => config.peer === peer),
   );
   return lost && `the running speaker has a session with BGPPeer ${lost.peer}, but this one cannot: ${lost.message}`;
+}
+
+function explainNoRouter(name: string | undefined, link: LinkRouters | undefined): { reason: string; message: string } {
+  if (link === undefined)
+    return { reason: "NoGateway", message: "the node has no default gateway. Set spec.addresses" };
+  if (link.state === "searching")
+    return { reason: "Connecting", message: `the node is looking for a router on ${name}` };
+  if (link.state === "searched") {
+    const remedy = "Enable IPv6 router advertisements on the router's port";
+    return { reason: "NoRouter", message: `the node receives no router advertisement on ${name}. ${remedy}` };
+  }
+  const problem = "is missing or down, or has no IPv6 link-local address";
+  return {
+    reason: "NoInterface",
+    message: `the node's interface ${name} ${problem}. Check it, or correct spec.interface`,
+  };
 }
 
 function canonicalAddress(text: string): string {

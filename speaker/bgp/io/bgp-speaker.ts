@@ -19,6 +19,7 @@ import type { BgpEngine, SessionStatus } from "../engine.ts";
 import { type OwnNode, planRoutes, type RoutePlan, rankOf } from "../routes.ts";
 import { describeLostPeer, planSessions, reportSessions, type SessionPlan } from "../sessions.ts";
 import { PasswordWatcher } from "./password-watcher.ts";
+import { RouterDiscovery } from "./router-discovery.ts";
 
 export interface BgpSpeakerOptions {
   readonly node: string;
@@ -39,6 +40,7 @@ export class BgpSpeaker {
   readonly #options: BgpSpeakerOptions;
   readonly #peers: Informer<BGPPeer>;
   readonly #passwords: PasswordWatcher;
+  readonly #discovery: RouterDiscovery;
   /** Only those with a `bgp` block. */
   readonly #vips = new Map<string, VirtualIP>();
   readonly #endpoints = new Map<string, ServiceEndpoints>();
@@ -64,6 +66,7 @@ export class BgpSpeaker {
     const watch = { path: apiPath(API_VERSION, "bgppeers"), isOptional: true, parse: parseBGPPeer };
     this.#peers = createInformer(options.api, { ...watch, onChange: update, onSynced: update }, options.deps);
     this.#passwords = new PasswordWatcher({ ...options, onChange: update });
+    this.#discovery = new RouterDiscovery(options.deps.log, update);
   }
 
   start(): void {
@@ -104,8 +107,10 @@ export class BgpSpeaker {
     for (const one of this.#informers) one.relistIfStale();
   }
 
-  /** Call it regularly, because nothing reports a changed default route or a granted permission. */
+  /** Call it regularly, because nothing reports a changed default route, a new router or a granted permission. */
   poll(): void {
+    if (this.#stopped !== undefined) return;
+    this.#discovery.poll(this.#sessions);
     for (const one of this.#passwords.informers) one.retryNow();
     if (this.#readGateways().join() !== this.#gateways.join()) this.#scheduleUpdate();
   }
@@ -180,12 +185,20 @@ export class BgpSpeaker {
     const { info } = this.#node;
     const peers = this.#peers.list().filter(({ nodeSelector }) => info && matchesSelector(nodeSelector, info.labels));
     this.#gateways = this.#readGateways();
-    this.#sessionPlan = planSessions({ peers, gateways: this.#gateways, passwords: this.#passwords.update(peers) });
+    this.#sessionPlan = planSessions({
+      peers,
+      gateways: this.#gateways,
+      links: this.#discovery.update(peers.flatMap(({ interfaceName }) => interfaceName ?? [])),
+      passwords: this.#passwords.update(peers),
+    });
   }
 
   /** Reads the kernel's routing tables only if a BGPPeer needs the default gateways. */
   #readGateways(): readonly string[] {
-    return this.#peers.list().some(({ addresses }) => addresses.length === 0) ? this.#options.readGateways() : [];
+    const isNeeded = this.#peers
+      .list()
+      .some(({ addresses, interfaceName }) => addresses.length === 0 && !interfaceName);
+    return isNeeded ? this.#options.readGateways() : [];
   }
 
   #publishReport(): void {

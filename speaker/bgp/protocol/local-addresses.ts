@@ -19,7 +19,7 @@ export interface NodeAddresses {
 
 export interface LocalAddresses {
   readonly routerId: number;
-  /** See `Path.nextHop`. Empty if the session's interface has no global address of the family. */
+  /** See `Path.nextHop`. Empty if the session has no usable address of the family. */
   readonly nextHops: Readonly<Record<Family, readonly Ip[]>>;
 }
 
@@ -58,13 +58,20 @@ export function selectLocalAddresses(
   const ipv6 = globals.find(({ family }) => family === 6);
   // A router on the node itself probably has the node's address as its ID, and IDs must differ within an AS.
   const mayCollide = isLoopback(config.address) && config.asn === config.localAsn;
+  // Without a global address, the link-local one takes its place, as in FRR.
+  const ipv6Hops = zone === undefined ? [ipv6] : [ipv6 ?? own[0], own[0]];
   return {
     routerId: ipv4 === undefined || mayCollide ? hashToRouterId(node) : Number(ipv4.value),
     nextHops: {
       4: ipv4 === undefined ? [] : [ipv4],
-      6: ipv6 === undefined ? [] : [ipv6, ...(zone === undefined ? [] : own)],
+      6: ipv6Hops.filter((ip) => ip !== undefined),
     },
   };
+}
+
+/** With the extended next hop capability (RFC 8950), IPv4 routes can use the IPv6 next hop if there is no IPv4 one. */
+export function nextHopsOf({ nextHops }: LocalAddresses, hasExtendedNextHop: boolean): LocalAddresses["nextHops"] {
+  return hasExtendedNextHop && nextHops[4].length === 0 ? { ...nextHops, 4: nextHops[6] } : nextHops;
 }
 
 /** In 1.0.0.0 to 126.255.255.255, because older routers accept only a unicast address as an ID. */

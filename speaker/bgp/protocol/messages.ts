@@ -62,7 +62,15 @@ export function decodeMessage(bytes: Uint8Array, offset: number): Result<Message
 }
 
 const CAPABILITIES_PARAMETER = 2;
-const CAPABILITY = { multiprotocol: 1, routeRefresh: 2, gracefulRestart: 64, fourByteAsn: 65 } as const;
+const CAPABILITY = {
+  multiprotocol: 1,
+  routeRefresh: 2,
+  extendedNextHop: 5,
+  gracefulRestart: 64,
+  fourByteAsn: 65,
+} as const;
+/** An entry of the extended next hop capability (RFC 8950): IPv4 unicast routes with IPv6 next hops. */
+const IPV4_VIA_IPV6 = [AFI[4], SAFI_UNICAST, AFI[6]].flatMap(uint16);
 const RESTART_STATE_BIT = 0x8000;
 const RESTART_MAX_SECONDS = 0xfff;
 const FORWARDING_STATE_BIT = 0x80;
@@ -74,13 +82,15 @@ export interface OwnOpen {
   /** 0 omits the graceful restart capability. */
   readonly restartSeconds: number;
   readonly hasRestarted: boolean;
+  readonly hasExtendedNextHop?: boolean;
 }
 
 /**
  * The forwarding bits of graceful restart (RFC 4724) are always set, because the node forwards without the speaker. The
  * N bit (RFC 8538) is never set, because a router would then keep a dead node's routes beyond the hold time.
  */
-export function createOpen({ asn, holdSeconds, routerId, restartSeconds, hasRestarted }: OwnOpen): Message {
+export function createOpen(open: OwnOpen): Message {
+  const { asn, holdSeconds, routerId, restartSeconds, hasRestarted, hasExtendedNextHop } = open;
   const field = (code: number, value: readonly number[]) => [code, value.length, ...value];
   const gracefulRestart = field(CAPABILITY.gracefulRestart, [
     ...uint16((hasRestarted ? RESTART_STATE_BIT : 0) | Math.min(restartSeconds, RESTART_MAX_SECONDS)),
@@ -89,6 +99,7 @@ export function createOpen({ asn, holdSeconds, routerId, restartSeconds, hasRest
   const parameters = field(CAPABILITIES_PARAMETER, [
     ...FAMILIES.flatMap((family) => field(CAPABILITY.multiprotocol, [...uint16(AFI[family]), 0, SAFI_UNICAST])),
     ...field(CAPABILITY.routeRefresh, []),
+    ...(hasExtendedNextHop ? field(CAPABILITY.extendedNextHop, IPV4_VIA_IPV6) : []),
     ...field(CAPABILITY.fourByteAsn, uint32(asn)),
     ...(restartSeconds > 0 ? gracefulRestart : []),
   ]);
@@ -102,6 +113,7 @@ export interface RouterOpen {
   readonly routerId: number;
   readonly families: readonly Family[];
   readonly hasFourByteAsns: boolean;
+  readonly hasExtendedNextHop: boolean;
 }
 
 /** Decodes a body from `decodeMessage`. Unknown capabilities are ignored (RFC 5492). */
@@ -127,7 +139,14 @@ export function decodeOpen(body: Uint8Array): Result<RouterOpen, Notification> {
     // A router without multiprotocol extensions (RFC 4760) exchanges IPv4 routes.
     families: protocols.length === 0 ? [4] : FAMILIES.filter(isOffered),
     hasFourByteAsns: asn !== undefined,
+    hasExtendedNextHop: valuesOf(CAPABILITY.extendedNextHop).some(listsIpv4ViaIpv6),
   });
+}
+
+function listsIpv4ViaIpv6(value: Uint8Array): boolean {
+  for (let start = 0; start < value.length; start += IPV4_VIA_IPV6.length)
+    if (IPV4_VIA_IPV6.every((byte, index) => value[start + index] === byte)) return true;
+  return false;
 }
 
 const MALFORMED_OPEN: Notification = { code: 2, subcode: 0 };

@@ -18,7 +18,7 @@ import {
   TIMEOUT_WITH_PASSWORD,
   wrongAsn,
 } from "./failures.ts";
-import type { LocalAddresses } from "./local-addresses.ts";
+import { type LocalAddresses, nextHopsOf } from "./local-addresses.ts";
 import {
   createMessage,
   createNotification,
@@ -87,6 +87,8 @@ interface Connection {
   keepaliveAt: number;
   refreshAt: number;
   readAddressesAt: number;
+  /** Offered on IPv6 sessions. After the router's OPEN, whether both sides offer it. */
+  hasExtendedNextHop: boolean;
   /** Set by the router's OPEN. */
   table: RouteTable | undefined;
   /** Set by the router's first KEEPALIVE. */
@@ -164,7 +166,7 @@ function applyInput(step: Step, input: SessionInput): void {
       break;
     case "addresses":
       if (state.phase === "connecting") sendOpen(step, input.local);
-      else connection?.table?.setNextHops(input.local.nextHops);
+      else connection?.table?.setNextHops(nextHopsOf(input.local, connection.hasExtendedNextHop));
       break;
     case "data":
       if (connection !== undefined) receive(step, connection, input.bytes);
@@ -244,12 +246,14 @@ function endProbe(step: Step, failure: Failure): void {
 
 function sendOpen({ state, now, effects }: Step, local: LocalAddresses): void {
   const { localAsn: asn, holdSeconds, restartSeconds } = state.config;
+  const hasExtendedNextHop = state.config.address.includes(":");
   const open = createOpen({
     asn,
     holdSeconds,
     restartSeconds,
     routerId: local.routerId,
     hasRestarted: state.hasRestarted,
+    hasExtendedNextHop,
   });
   effects.push({ type: "send", messages: [open] });
   state.deadline = now + OPEN_TIMEOUT_MS;
@@ -261,6 +265,7 @@ function sendOpen({ state, now, effects }: Step, local: LocalAddresses): void {
     keepaliveAt: NEVER,
     refreshAt: NEVER,
     readAddressesAt: NEVER,
+    hasExtendedNextHop,
     table: undefined,
     establishedAt: undefined,
   };
@@ -326,7 +331,8 @@ function acceptOpen(step: Step, connection: Connection, body: Uint8Array): void 
   else {
     const { holdSeconds, hasFourByteAsns, families } = open.value;
     const path = { localAsn: config.localAsn, isInternal, hasFourByteAsns };
-    connection.table = new RouteTable(path, families, connection.local.nextHops);
+    connection.hasExtendedNextHop &&= open.value.hasExtendedNextHop;
+    connection.table = new RouteTable(path, families, nextHopsOf(connection.local, connection.hasExtendedNextHop));
     connection.table.setRoutes(routes);
     // A hold time of 0 disables the hold timer and periodic KEEPALIVEs.
     connection.holdMs = Math.min(holdSeconds, config.holdSeconds) * 1_000 || NEVER;

@@ -202,6 +202,14 @@ describe("sessions", () => {
     expect(harness.sessions).toEqual(["a 10.0.0.1", "gateway 10.0.0.254"]);
   });
 
+  test("of an unnumbered peer name a missing interface, and do not fall back to the gateway", async () => {
+    const harness = new Harness();
+    harness.gateways = ["10.0.0.254"];
+    await harness.start([peer("tor", { addresses: [], interface: "no-such-link" })]);
+    expect(harness.sessions).toEqual([]);
+    expect(parseBgpReport(harness.report, "i1")?.sessions).toMatchObject([{ reason: "NoInterface" }]);
+  });
+
   test("use the IPv6 gateway only if there is no IPv4 one", () => {
     const routes4 = "eth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000";
     const zeros = "0".repeat(32);

@@ -1,5 +1,6 @@
 /** How the BGP engine reaches FRR and BIRD: passwords, source addresses, several hops and unnumbered links. Needs root. */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
+import type { LinkRouters } from "../../../speaker/bgp/sessions.ts";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { eventually } from "./bgp-harness.ts";
 import {
@@ -16,7 +17,7 @@ import {
   VIP4,
   VIP6,
 } from "./bgp-peering.ts";
-import { run } from "./namespaces.ts";
+import { NamespaceProcess, run } from "./namespaces.ts";
 
 jest.setTimeout(120_000);
 beforeAll(requireRoot);
@@ -27,6 +28,30 @@ const SLOW_MS = 30_000;
 /** As long as Linux allows. */
 const PASSWORD = "s3cret".padEnd(80, "x");
 const WITH_PASSWORD = { frr: [`password ${PASSWORD}`], bird: `password "${PASSWORD}";` };
+
+const UNNUMBERED = {
+  frr: `
+router bgp 64500
+ bgp router-id ${ROUTER4}
+ no bgp ebgp-requires-policy
+ neighbor eth0 interface remote-as external
+ neighbor eth0 password ${PASSWORD}
+ address-family ipv6 unicast
+  neighbor eth0 activate
+`,
+  bird: `
+router id ${ROUTER4};
+protocol device {}
+protocol kernel { ipv4 { export all; }; }
+protocol kernel { ipv6 { export all; }; }
+protocol radv { interface "eth0" { default lifetime 0; }; }
+protocol bgp {
+  local as 64500; neighbor fe80::1 as 64512; interface "eth0"; passive; password "${PASSWORD}";
+  ipv4 { import all; export none; extended next hop; };
+  ipv6 { import all; export none; };
+}
+`,
+};
 
 test.concurrent("tells password mistakes apart, and opens no session without the password", async () => {
   const { router, startEngine } = await setUp("frr", { ...EBGP, ...WITH_PASSWORD });
@@ -55,6 +80,42 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
     const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, ...WITH_PASSWORD, neighbour });
     startEngine().configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
+  });
+
+  test.concurrent("is found on an unnumbered link, and gets link-local next hops in both families", async () => {
+    const link = createLink({ isNumbered: false });
+    run(`ip netns exec ${link.namespace} sysctl -qw net.ipv6.conf.all.forwarding=1`);
+    const { router, startEngine, expectRoutes } = await startRouter(kind, UNNUMBERED[kind], link);
+    const agent = "test/speaker/network/fixtures/router-discovery-agent.ts";
+    const discovery = new NamespaceProcess<Record<string, LinkRouters>>(link.node, agent, ["to_router", "eth7"], true);
+    const address = "fe80::9%to_router";
+    const expectFound = (addresses: readonly string[]) =>
+      eventually(() => {
+        expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
+      }, SLOW_MS);
+    try {
+      const engine = startEngine();
+      await expectFound([address]);
+      engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+      await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
+      await expectRoutes({ [VIP4]: ["fe80::1"], [VIP6]: ["fe80::1"] });
+
+      // An IPv4 address, if the interface has one, remains the next hop of IPv4 routes.
+      run(`ip -n ${link.namespace} addr add ${ROUTER4}/24 dev eth0`);
+      run(`ip -n ${link.node} addr add 192.0.2.1/24 dev to_router`);
+      await eventually(async () => expect(await router.nextHops(VIP4)).toEqual(["192.0.2.1"]), SLOW_MS);
+
+      // A silent router is kept while its session is established, and forgotten otherwise.
+      run(`ip -n ${link.namespace} addr del fe80::9/64 dev eth0`);
+      const { length } = discovery.messages;
+      for (let count = 0; count < 10; count++) discovery.send(JSON.stringify([{ address, isEstablished: true }]));
+      await eventually(() => expect(discovery.messages.length).toBeGreaterThanOrEqual(length + 10));
+      await expectFound([address]);
+      for (let count = 0; count < 10; count++) discovery.send("[]");
+      await expectFound([]);
+    } finally {
+      await discovery.end();
+    }
   });
 
   test.concurrent("two hops away, gets the session and the next hops from the source interface", async () => {

@@ -75,6 +75,17 @@ describe("routes", () => {
     expect(session.setRoutes([VIP4]).status.message).toBe("");
   });
 
+  test.each([
+    ["2001:db8::9", "050c 000100800002 000100010002", [VIP4]],
+    ["2001:db8::9", "0506 000100800002", []],
+    ["192.0.2.9", "0506 000100010002", []],
+  ])("without an IPv4 address, a router at %s with the capability %s gets %j", (address, capability, announced) => {
+    const session = new SimulatedSession([VIP4], { address });
+    session.local = { ...LOCAL, nextHops: { ...LOCAL.nextHops, 4: [] } };
+    session.establish(routerOpen({ holdSeconds: 0, capabilities: `${IPV4_UNICAST} ${capability}` })).advance(10_000);
+    expect(routesAfter(session.sent)).toEqual(new Set(announced));
+  });
+
   test("follow the interface's IPv6 address as it appears, changes and disappears", () => {
     const session = new SimulatedSession([VIP4, VIP6]);
     const setNextHop = (...texts: string[]) => {
