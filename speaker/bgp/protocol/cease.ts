@@ -13,8 +13,9 @@ const SHUTDOWN_TEXT = new TextEncoder().encode("the Berth speaker is stopping");
 /** "restart" closes without a NOTIFICATION, which makes the router keep the routes (RFC 4724). */
 export type StopCause = keyof typeof CEASE_SUBCODES | "restart";
 
-export function ceaseFor(cause: StopCause): Notification | undefined {
-  if (cause === "restart") return undefined;
+/** Without graceful restart, a restart is a shutdown: the router drops the routes at once, and logs why. */
+export function ceaseFor(cause: StopCause, hasGracefulRestart: boolean): Notification | undefined {
+  if (cause === "restart") return hasGracefulRestart ? undefined : ceaseFor("shutdown", false);
   const data = cause === "shutdown" ? [SHUTDOWN_TEXT.length, ...SHUTDOWN_TEXT] : [];
   return { code: 6, subcode: CEASE_SUBCODES[cause], data };
 }

@@ -114,6 +114,7 @@ export interface RouterOpen {
   readonly families: readonly Family[];
   readonly hasFourByteAsns: boolean;
   readonly hasExtendedNextHop: boolean;
+  readonly hasGracefulRestart: boolean;
 }
 
 /** Decodes a body from `decodeMessage`. Unknown capabilities are ignored (RFC 5492). */
@@ -140,6 +141,7 @@ export function decodeOpen(body: Uint8Array): Result<RouterOpen, Notification> {
     families: protocols.length === 0 ? [4] : FAMILIES.filter(isOffered),
     hasFourByteAsns: asn !== undefined,
     hasExtendedNextHop: valuesOf(CAPABILITY.extendedNextHop).some(listsIpv4ViaIpv6),
+    hasGracefulRestart: valuesOf(CAPABILITY.gracefulRestart).length > 0,
   });
 }
 

@@ -87,8 +87,9 @@ interface Connection {
   keepaliveAt: number;
   refreshAt: number;
   readAddressesAt: number;
-  /** Offered on IPv6 sessions. After the router's OPEN, whether both sides offer it. */
+  /** Whether the node offers these two capabilities and, after the router's OPEN, whether both sides do. */
   hasExtendedNextHop: boolean;
+  hasGracefulRestart: boolean;
   /** Set by the router's OPEN. */
   table: RouteTable | undefined;
   /** Set by the router's first KEEPALIVE. */
@@ -191,7 +192,7 @@ function applyInput(step: Step, input: SessionInput): void {
       runTimers(step, connection);
       break;
     case "stop":
-      close(step, connection === undefined ? undefined : ceaseFor(input.cause));
+      close(step, connection && ceaseFor(input.cause, connection.hasGracefulRestart));
       state.deadline = NEVER;
       break;
     default:
@@ -266,6 +267,7 @@ function sendOpen({ state, now, effects }: Step, local: LocalAddresses): void {
     refreshAt: NEVER,
     readAddressesAt: NEVER,
     hasExtendedNextHop,
+    hasGracefulRestart: restartSeconds > 0,
     table: undefined,
     establishedAt: undefined,
   };
@@ -332,6 +334,7 @@ function acceptOpen(step: Step, connection: Connection, body: Uint8Array): void 
     const { holdSeconds, hasFourByteAsns, families } = open.value;
     const path = { localAsn: config.localAsn, isInternal, hasFourByteAsns };
     connection.hasExtendedNextHop &&= open.value.hasExtendedNextHop;
+    connection.hasGracefulRestart &&= open.value.hasGracefulRestart;
     connection.table = new RouteTable(path, families, nextHopsOf(connection.local, connection.hasExtendedNextHop));
     connection.table.setRoutes(routes);
     // A hold time of 0 disables the hold timer and periodic KEEPALIVEs.

@@ -58,6 +58,19 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
     for (const sample of samples) expect(sample).toMatchObject(ROUTES);
   });
 
+  test.concurrent("without graceful restart, a restart withdraws the routes, and the next process connects", async () => {
+    const peering = { ...EBGP, frr: ["graceful-restart-disable"], bird: "graceful restart off;" };
+    const { router, startEngine, expectRoutes } = await setUp(kind, peering);
+    const first = startEngine();
+    first.configure([sessionConfig(ROUTER4, { restartSeconds: 120 })], [VIP4, VIP6]);
+    await expectRoutes(ROUTES);
+    await first.stop("restart");
+    await expectRoutes({});
+    expect(router.log).toMatch(/Administrative shutdown/i);
+    startEngine().configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
+    await expectRoutes(ROUTES);
+  });
+
   test.concurrent("iBGP with a four-byte AS, over IPv6", async () => {
     const asns = { asn: 4_200_000_000, localAsn: 4_200_000_000 };
     const { startEngine, expectRoutes, showRoute } = await setUp(kind, { ...asns, neighbour: "2001:db8::1" });

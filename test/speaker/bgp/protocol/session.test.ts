@@ -18,6 +18,7 @@ import {
 const VIP4 = "203.0.113.1";
 const VIP6 = "2001:db8:f::1";
 const CLOSED = { type: "closed", errorCode: undefined } as const;
+const GRACEFUL_OPEN = routerOpen({ capabilities: "4002 0078" });
 const countOf = (session: SimulatedSession, type: string) => session.sent.filter((one) => one.type === type).length;
 
 describe("routes", () => {
@@ -227,9 +228,18 @@ test.each([
   ["removed", /^0603$/],
   ["reconfigured", /^0606$/],
 ] as const)("stopping for %s is final", (cause, notification) => {
-  const session = new SimulatedSession().establish().step({ type: "stop", cause });
+  const session = new SimulatedSession().establish(GRACEFUL_OPEN).step({ type: "stop", cause });
   expect(session.closes).toEqual([expect.stringMatching(notification)]);
   expect(session.step({ type: "tick" }).wakeAt).toBeUndefined();
+});
+
+test("a restart is a shutdown unless both sides offer graceful restart", () => {
+  const sessions = [
+    new SimulatedSession().establish(),
+    new SimulatedSession([], { restartSeconds: 0 }).establish(GRACEFUL_OPEN),
+  ];
+  for (const session of sessions)
+    expect(session.step({ type: "stop", cause: "restart" }).closes).toEqual([expect.stringMatching(/^0602/)]);
 });
 
 test("the Restart State bit is set only until the process's first session is established", () => {
