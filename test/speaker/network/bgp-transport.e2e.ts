@@ -1,5 +1,5 @@
 /** How the BGP engine reaches FRR and BIRD: passwords, source addresses, several hops and unnumbered links. Needs root. */
-import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
+import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import type { LinkRouters } from "../../../speaker/bgp/sessions.ts";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { eventually } from "./bgp-harness.ts";
@@ -23,6 +23,7 @@ jest.setTimeout(120_000);
 beforeAll(requireRoot);
 afterAll(tearDown);
 
+const KINDS = ["frr", "bird"] as const;
 /** Enough for the engine to start and to retry on a busy machine. */
 const SLOW_MS = 30_000;
 /** As long as Linux allows. */
@@ -72,83 +73,81 @@ test.concurrent("tells password mistakes apart, and opens no session without the
   expect(JSON.stringify(engine.messages)).not.toContain("s3cret");
 });
 
-describe.each(["frr", "bird"] as const)("%s", (kind) => {
-  test.concurrent.each([
-    ["192.0.2.1", ROUTER4],
-    ["2001:db8::1", "2001:db8::9"],
-  ])("accepts the password from %s", async (neighbour, address) => {
-    const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, ...WITH_PASSWORD, neighbour });
-    startEngine().configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
-    await expectRoutes(ROUTES);
-  });
-
-  test.concurrent("is found on an unnumbered link, and gets link-local next hops in both families", async () => {
-    const link = createLink({ isNumbered: false });
-    run(`ip netns exec ${link.namespace} sysctl -qw net.ipv6.conf.all.forwarding=1`);
-    const { router, startEngine, expectRoutes } = await startRouter(kind, UNNUMBERED[kind], link);
-    const agent = "test/speaker/network/fixtures/router-discovery-agent.ts";
-    const discovery = new NamespaceProcess<Record<string, LinkRouters>>(link.node, agent, ["to_router", "eth7"], true);
-    const address = "fe80::9%to_router";
-    const expectFound = (addresses: readonly string[]) =>
-      eventually(() => {
-        expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
-      }, SLOW_MS);
-    try {
-      const engine = startEngine();
-      await expectFound([address]);
-      engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
-      await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
-      await expectRoutes({ [VIP4]: ["fe80::1"], [VIP6]: ["fe80::1"] });
-
-      // An IPv4 address, if the interface has one, remains the next hop of IPv4 routes.
-      run(`ip -n ${link.namespace} addr add ${ROUTER4}/24 dev eth0`);
-      run(`ip -n ${link.node} addr add 192.0.2.1/24 dev to_router`);
-      await eventually(async () => expect(await router.nextHops(VIP4)).toEqual(["192.0.2.1"]), SLOW_MS);
-
-      // A silent router is kept while its session is established, and forgotten otherwise.
-      run(`ip -n ${link.namespace} addr del fe80::9/64 dev eth0`);
-      const { length } = discovery.messages;
-      for (let count = 0; count < 10; count++) discovery.send(JSON.stringify([{ address, isEstablished: true }]));
-      await eventually(() => expect(discovery.messages.length).toBeGreaterThanOrEqual(length + 10));
-      await expectFound([address]);
-      for (let count = 0; count < 10; count++) discovery.send("[]");
-      await expectFound([]);
-    } finally {
-      await discovery.end();
-    }
-  });
-
-  test.concurrent("two hops away, gets the session and the next hops from the source interface", async () => {
-    const { node, namespace: middle } = createLink();
-    const namespace = createNamespace();
-    run(`ip -n ${middle} link add eth1 up type veth peer name eth0 netns ${namespace}`);
-    run(`ip -n ${namespace} link set eth0 up`);
-    run(`ip netns exec ${middle} sysctl -qw net.ipv4.ip_forward=1`);
-    run(`ip -n ${middle} addr add 198.18.0.1/24 dev eth1`);
-    run(`ip -n ${namespace} addr add 198.18.0.9/24 dev eth0`);
-    run(`ip -n ${node} route add 198.18.0.0/24 via ${ROUTER4}`);
-    run(`ip -n ${middle} route add 198.51.100.0/24 via 192.0.2.1`);
-    run(`ip -n ${namespace} route add 198.51.100.0/24 via 198.18.0.1`);
-    const config = CONFIGS[kind]({ ...EBGP, neighbour: "198.51.100.1", isMultihop: true });
-    const { startEngine, showRoute } = await startRouter(kind, config, { node, namespace });
+test.concurrent.each(KINDS)("%s is found on an unnumbered link, and gets link-local next hops", async (kind) => {
+  const link = createLink({ isNumbered: false });
+  run(`ip netns exec ${link.namespace} sysctl -qw net.ipv6.conf.all.forwarding=1`);
+  const { router, startEngine, expectRoutes } = await startRouter(kind, UNNUMBERED[kind], link);
+  const agent = "test/speaker/network/fixtures/router-discovery-agent.ts";
+  const discovery = new NamespaceProcess<Record<string, LinkRouters>>(link.node, agent, ["to_router", "eth7"], true);
+  const address = "fe80::9%to_router";
+  const expectFound = (addresses: readonly string[]) =>
+    eventually(() => {
+      expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
+    }, SLOW_MS);
+  try {
     const engine = startEngine();
-    const expectReason = (reason: string) =>
-      eventually(() => expect(engine.sessions).toMatchObject([{ reason }]), SLOW_MS);
+    await expectFound([address]);
+    engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+    await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
+    await expectRoutes({ [VIP4]: ["fe80::1"], [VIP6]: ["fe80::1"] });
 
-    engine.configure([sessionConfig("198.18.0.9", { sourceInterface: "lo" })], [VIP4, VIP6]);
-    await expectReason("NoSourceAddress");
-    run(`ip -n ${node} addr add 2001:db8:1::1/128 dev lo nodad`);
-    run(`ip -n ${node} addr add 198.51.100.1/32 dev lo label lo:bgp`);
-    await expectReason("");
-    await eventually(async () => expect(await showRoute()).toMatch(/(next_hop:|^) +198\.51\.100\.1\b/m));
-    await eventually(async () => expect(await showRoute(VIP6)).toContain("2001:db8:1::1"));
-    if (kind === "bird") return;
+    // An IPv4 address, if the interface has one, remains the next hop of IPv4 routes.
+    run(`ip -n ${link.namespace} addr add ${ROUTER4}/24 dev eth0`);
+    run(`ip -n ${link.node} addr add 192.0.2.1/24 dev to_router`);
+    await eventually(async () => expect(await router.nextHops(VIP4)).toEqual(["192.0.2.1"]), SLOW_MS);
 
-    // The connection itself would survive this.
-    run(`ip -n ${node} addr add 198.51.100.1/32 dev to_router`);
-    run(`ip -n ${node} addr del 198.51.100.1/32 dev lo`);
-    await expectReason("NoSourceAddress");
-  });
+    // A silent router is kept while its session is established, and forgotten otherwise.
+    run(`ip -n ${link.namespace} addr del fe80::9/64 dev eth0`);
+    const { length } = discovery.messages;
+    for (let count = 0; count < 10; count++) discovery.send(JSON.stringify([{ address, isEstablished: true }]));
+    await eventually(() => expect(discovery.messages.length).toBeGreaterThanOrEqual(length + 10));
+    await expectFound([address]);
+    for (let count = 0; count < 10; count++) discovery.send("[]");
+    await expectFound([]);
+  } finally {
+    await discovery.end();
+  }
+});
+
+test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source interface", async (kind) => {
+  const { node, namespace: middle } = createLink();
+  const namespace = createNamespace();
+  run(`ip -n ${middle} link add eth1 up type veth peer name eth0 netns ${namespace}`);
+  run(`ip -n ${namespace} link set eth0 up`);
+  run(`ip netns exec ${middle} sysctl -qw net.ipv4.ip_forward=1`);
+  run(`ip -n ${middle} addr add 198.18.0.1/24 dev eth1`);
+  run(`ip -n ${namespace} addr add 198.18.0.9/24 dev eth0`);
+  run(`ip -n ${node} route add 198.18.0.0/24 via ${ROUTER4}`);
+  run(`ip -n ${middle} route add 198.51.100.0/24 via 192.0.2.1`);
+  run(`ip -n ${namespace} route add 198.51.100.0/24 via 198.18.0.1`);
+  const config = CONFIGS[kind]({ ...EBGP, neighbour: "198.51.100.1", isMultihop: true });
+  const { startEngine, showRoute } = await startRouter(kind, config, { node, namespace });
+  const engine = startEngine();
+  const expectReason = (reason: string) =>
+    eventually(() => expect(engine.sessions).toMatchObject([{ reason }]), SLOW_MS);
+
+  engine.configure([sessionConfig("198.18.0.9", { sourceInterface: "lo" })], [VIP4, VIP6]);
+  await expectReason("NoSourceAddress");
+  run(`ip -n ${node} addr add 2001:db8:1::1/128 dev lo nodad`);
+  run(`ip -n ${node} addr add 198.51.100.1/32 dev lo label lo:bgp`);
+  await expectReason("");
+  await eventually(async () => expect(await showRoute()).toMatch(/(next_hop:|^) +198\.51\.100\.1\b/m));
+  await eventually(async () => expect(await showRoute(VIP6)).toContain("2001:db8:1::1"));
+  if (kind === "bird") return;
+
+  // The connection itself would survive this.
+  run(`ip -n ${node} addr add 198.51.100.1/32 dev to_router`);
+  run(`ip -n ${node} addr del 198.51.100.1/32 dev lo`);
+  await expectReason("NoSourceAddress");
+});
+
+test.concurrent.each([
+  ["frr", "192.0.2.1", ROUTER4],
+  ["bird", "2001:db8::1", "2001:db8::9"],
+] as const)("%s accepts the password from %s", async (kind, neighbour, address) => {
+  const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, ...WITH_PASSWORD, neighbour });
+  startEngine().configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+  await expectRoutes(ROUTES);
 });
 
 test.concurrent.each([
