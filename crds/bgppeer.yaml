@@ -131,6 +131,8 @@ spec:
                       message: "must be the name of a Secret in Berth's namespace, not the password itself"
                 bfd:
                   type: object
+                  # Otherwise, server-side apply turns a change to {} into null, which the API server rejects.
+                  x-kubernetes-map-type: atomic
                   description: >-
                     If set, even to {}, the nodes run BFD with the router, which then detects a dead node after intervalMs
                     times multiplier.

@@ -376,6 +376,8 @@ spec:
                                 message: "must specify matchLabels or matchExpressions: an empty selector matches all nodes, so it prefers none"
                 bgp:
                   type: object
+                  # Otherwise, server-side apply turns a change to {} into null, which the API server rejects.
+                  x-kubernetes-map-type: atomic
                   description: >-
                     If set, even to {}, the nodes announce the addresses by BGP instead of ARP and NDP. To use both, set
                     l2 too.

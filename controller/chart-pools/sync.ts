@@ -33,13 +33,13 @@ const RESOURCES: readonly Resource[] = [
 ];
 
 /**
- * What to apply for the fields in which `{}` has a meaning. Each object gets a field with its default value, because
- * server-side apply turns an object whose last field is removed into null, which the API server then rejects.
+ * What to apply for the fields in which `{}` has a meaning. `l2` gets a field with its default value, because
+ * server-side apply turns a non-atomic object without fields into null, which the API server then rejects.
  */
 const EMPTY_VALUES = new Map<string, Json>([
-  ["bgp", { routes: [] }],
+  ["bgp", {}],
   ["l2", { interfaces: [] }],
-  ["bfd", { multiplier: 3 }],
+  ["bfd", {}],
   ["peers", []],
 ]);
 

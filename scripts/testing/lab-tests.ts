@@ -46,6 +46,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
    * them yet.
    */
   helm: 330,
+  "helm-bgp": 170,
   "helm-install": 460,
   "helm-upgrade": 550,
   interfaces: 170,

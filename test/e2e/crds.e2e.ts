@@ -62,6 +62,26 @@ describe("the API server", () => {
     await expectRefusal(api.create(pathOf(object), object, { query: { ...strictly, dryRun: "All" } }), refusal);
   });
 
+  test.each([
+    { kind: "IPPool", spec: { addresses: ["10.50.0.0/24"] }, field: "bgp", value: { peers: ["a"] } },
+    {
+      kind: "BGPPeer",
+      spec: { asn: 1, nodeSelector: { matchLabels: { no: "node" } } },
+      field: "bfd",
+      value: { intervalMs: 100, multiplier: 5 },
+    },
+  ])("server-side apply can empty $field", async ({ kind, spec, field, value }) => {
+    const object = { apiVersion: "berth.dev/v1alpha1", kind, metadata: { name: "emptied" } };
+    const apply = (block: object) =>
+      lab.kubectl(["apply", "--server-side", "-f", "-", "-o", `jsonpath={.spec.${field}}`], {
+        input: JSON.stringify({ ...object, spec: { ...spec, [field]: block } }),
+      });
+    await apply(value);
+    const output = await apply({});
+    await api.delete(`${pathOf(object)}/emptied`);
+    expect(output).toMatchObject({ code: 0, stdout: field === "bgp" ? "{}" : '{"intervalMs":300,"multiplier":3}' });
+  });
+
   test("kubectl prints the validation error", async () => {
     const wrong = poolCases.find(({ refusal }) => refusal !== undefined);
     const output = await lab.kubectl(["create", "-f", "-"], { input: JSON.stringify(wrong?.object) });

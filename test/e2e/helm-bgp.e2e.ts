@@ -54,7 +54,7 @@ describe("the chart with BGP", () => {
     expect(await field("ipp/routed", ".spec.bgp")).toBe('{"peers":[]}');
     const pools = [{ name: "routed", addresses: [ADDRESS], bgp: {}, l2: {} }];
     await upgrade(`--set-json=pools=${JSON.stringify(pools)}`, PEER, "--set=bgp.peers[0].bfd={}");
-    expect(await field("ipp/routed", ".spec['bgp','l2']")).toBe('{"routes":[]} {"interfaces":[]}');
+    expect(await field("ipp/routed", ".spec['bgp','l2']")).toBe('{} {"interfaces":[]}');
     expect(await field("bgpp/router", ".spec.bfd")).toBe('{"intervalMs":300,"multiplier":3}');
   }, 200_000);
 
@@ -63,7 +63,7 @@ describe("the chart with BGP", () => {
     const { code, stdout, stderr } = await release.helm(...invalid);
     expect(code).toBe(1);
     expect(stdout + stderr).toMatch(/bgp.peers\[0\] \(router\).*remove the prefix length/);
-    expect(await field("ipp/routed", ".spec.bgp")).toBe('{"routes":[]}');
+    expect(await field("ipp/routed", ".spec.bgp")).toBe("{}");
   }, 200_000);
 
   test("deletes only its own peers, and nothing if a list is unset", async () => {
