@@ -3,12 +3,13 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them. A soak test lasts as long as its name says, so it runs only when it is named
- * exactly.
+ * which is started and stopped for them, except that the BGP figures have their own. A soak test lasts as long as its
+ * name says, so it runs only when it is named exactly.
  */
 import { Berth } from "../e2e/berth.ts";
 import { startLab } from "../lab/lab.ts";
 import { measureAllocation, type OtherPools } from "./allocate.ts";
+import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
 import { failoverFigures } from "./failover.ts";
@@ -35,6 +36,7 @@ const allNames: readonly string[] = [
   ...responderNames,
   ...burstNames,
   ...figures.map(({ name }) => name),
+  ...bgpNames,
 ];
 
 async function main(only: string): Promise<void> {
@@ -53,6 +55,7 @@ async function main(only: string): Promise<void> {
   if (bursts.length > 0) await measureBurst(new Set(bursts));
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
+  await measureBgp(chosen);
 }
 
 async function measureInLab(wanted: readonly Figure[], wantsStart: boolean): Promise<void> {

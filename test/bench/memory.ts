@@ -9,11 +9,11 @@
  */
 import { readFileSync } from "node:fs";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
-import { type Figure, type Measurement, tenths } from "./figures.ts";
+import { type Figure, type Measurement, percentile, tenths } from "./figures.ts";
 import { createUnannouncedServices, deleteUnannouncedServices } from "./unannounced-services.ts";
 
 /** Long enough for the first collections after the start. */
-const settleMs = 60_000;
+const SETTLE_MS = 60_000;
 
 function mebibytes(rollup: string, field: string): number {
   const kibibytes = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(rollup)?.[1];
@@ -31,19 +31,30 @@ export function memoryOfProcess(pid: number): { readonly rss: number; readonly a
  * Measures the resident and anonymous memory of a component's processes, in the shipped image with the manifest's
  * flags. `value` is the largest, because only one of two controllers is active and a median would describe the standby.
  */
-async function memoryOf(berth: Berth, component: "controller" | "speaker"): Promise<Measurement> {
+export async function memoryOf(
+  berth: Berth,
+  component: "controller" | "speaker",
+  settleMs = SETTLE_MS,
+): Promise<Measurement> {
   await new Promise((resolve) => setTimeout(resolve, settleMs));
   const samples: number[] = [];
-  let anon = 0;
+  const anon: number[] = [];
   for (const { metadata, spec } of await berth.pods(component)) {
     const pod = { node: spec.nodeName, pod: metadata.name, namespace: berthNamespace };
     for (const { pid } of await berth.lab.processesOf(pod)) {
       const memory = memoryOfProcess(pid);
       samples.push(memory.rss);
-      anon = Math.max(anon, memory.anon);
+      anon.push(memory.anon);
     }
   }
-  return { samples, also: { value: tenths(Math.max(...samples)), anon: tenths(anon) } };
+  return {
+    samples,
+    also: {
+      value: tenths(Math.max(...samples)),
+      anon: tenths(Math.max(...anon)),
+      anonP50: tenths(percentile(anon, 0.5)),
+    },
+  };
 }
 
 async function memoryLoaded(berth: Berth, component: "controller" | "speaker", services: number): Promise<Measurement> {

@@ -1,0 +1,101 @@
+/** `bgp/…`: Berth's BGP mode with real routers, and then MetalLB's. Each gets a lab of its own. */
+import { Berth } from "../../e2e/berth.ts";
+import { startLab } from "../../lab/lab.ts";
+import { Connection } from "../burst/connection.ts";
+import { formatFigure, type Measurement, runs } from "../figures.ts";
+import { memoryOf } from "../memory.ts";
+import { measureDeadNode, measureEndpoint, measureManyRoutes } from "./convergence.ts";
+import {
+  addService,
+  drainEachNode,
+  editCommunities,
+  editOtherPeer,
+  measureDisruption,
+  updateSpeakers,
+} from "./disruption.ts";
+import { type BgpFigure, BgpFixture, type PeerSpec } from "./fixture.ts";
+import { berthProduct, metallbProduct, type Product } from "./products.ts";
+import { createClientSegment, type MonitoredRouter, startRouter } from "./routers.ts";
+
+const SETTLE_MS = 30_000;
+
+/** Measures new speaker processes, because the old ones keep memory that earlier figures needed. */
+async function measureMemory(fixture: BgpFixture, peers: PeerSpec | undefined): Promise<Measurement> {
+  await fixture.many();
+  await fixture.setPeers(peers);
+  const { namespace, selector } = fixture.product.speakers;
+  await fixture.berth.kubectl("-n", namespace, "delete", "pods", "-l", selector);
+  await fixture.untilSpeakersReplaced();
+  await fixture.untilConverged();
+  return memoryOf(fixture.berth, "speaker", SETTLE_MS);
+}
+
+function memory(name: string, peers: PeerSpec | undefined): BgpFigure {
+  return { name, unit: "MiB", measure: (fixture) => measureMemory(fixture, peers) };
+}
+
+function deadNode(name: string, peers: PeerSpec, periodMs: number, times: number): BgpFigure {
+  return { name, unit: "ms", measure: (fixture) => measureDeadNode(fixture, { peers, periodMs, times: runs(times) }) };
+}
+
+function disruption(name: string, change: (fixture: BgpFixture) => Promise<void>, peers: PeerSpec = {}): BgpFigure {
+  return { name, unit: "lost connections", measure: (fixture) => measureDisruption(fixture, peers, change) };
+}
+
+/** In order: nothing deletes the Services of the figures with 1,000 routes. */
+const BERTH_FIGURES: readonly BgpFigure[] = [
+  { name: "bgp/memory/idle", unit: "MiB", measure: ({ berth }) => memoryOf(berth, "speaker", SETTLE_MS) },
+  { name: "bgp/endpoint", unit: "ms", measure: measureEndpoint },
+  disruption("bgp/drain", drainEachNode),
+  disruption("bgp/edit/communities", editCommunities),
+  disruption("bgp/edit/service", addService),
+  disruption("bgp/edit/peer", editOtherPeer),
+  disruption("bgp/update/graceful", updateSpeakers),
+  disruption("bgp/update/withdraw", updateSpeakers, { restartSeconds: 0 }),
+  disruption("bgp/update/bfd", updateSpeakers, { bfd: {} }),
+  deadNode("bgp/dead/bfd-300", { bfd: {} }, 300, 5),
+  deadNode("bgp/dead/bfd-100", { bfd: { intervalMs: 100 } }, 100, 5),
+  deadNode("bgp/dead/hold", {}, 3_000, 3),
+  { name: "bgp/routes", unit: "ms", measure: measureManyRoutes },
+  memory("bgp/memory/announced", {}),
+  memory("bgp/memory/bfd", { bfd: {} }),
+  memory("bgp/memory/unannounced", undefined),
+];
+
+const METALLB_FIGURES: readonly BgpFigure[] = [
+  { name: "bgp/metallb/endpoint", unit: "ms", measure: measureEndpoint },
+  disruption("bgp/metallb/update", updateSpeakers),
+  { name: "bgp/metallb/routes", unit: "ms", measure: measureManyRoutes },
+  // Comes last, because the node becomes NotReady during the hold time of 90 s.
+  deadNode("bgp/metallb/dead", {}, 30_000, 1),
+];
+
+export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES].map(({ name }) => name);
+
+async function measureProduct(product: Product, figures: readonly BgpFigure[]): Promise<void> {
+  if (figures.length === 0) return;
+  const lab = await startLab();
+  let frr: MonitoredRouter | undefined;
+  let bird: MonitoredRouter | undefined;
+  try {
+    const berth = new Berth(lab);
+    await product.install(berth);
+    await createClientSegment(lab);
+    frr = await startRouter(lab, "frr");
+    bird = await startRouter(lab, "bird");
+    const fixture = new BgpFixture(berth, product, new Connection(lab.kubeconfigPath, 8), [frr, bird]);
+    for (const { name, unit, measure } of figures) {
+      console.error(`bench: ${name}`);
+      console.log(formatFigure({ name, unit, ...(await measure(fixture)) }));
+    }
+  } finally {
+    await Promise.all([frr?.stop(), bird?.stop()]);
+    await lab.stop();
+  }
+}
+
+export async function measureBgp(chosen: ReadonlySet<string>): Promise<void> {
+  const isChosen = ({ name }: BgpFigure) => chosen.has(name);
+  await measureProduct(berthProduct, BERTH_FIGURES.filter(isChosen));
+  await measureProduct(metallbProduct, METALLB_FIGURES.filter(isChosen));
+}
