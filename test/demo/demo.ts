@@ -1,5 +1,19 @@
-/** `make demo`. All output comes from a real cluster, which keeps running afterwards. */
+/** `make demo MODE=…`. All output comes from a real cluster, which keeps running afterwards. */
+import { demoBgp } from "./bgp.ts";
 import { installBerth } from "./common.ts";
 import { demoLayer2 } from "./layer2.ts";
 
-await demoLayer2(await installBerth());
+const DEMOS = new Map([
+  ["l2", demoLayer2],
+  ["bgp", demoBgp],
+]);
+
+const mode = process.argv[2] || "l2";
+const demo = DEMOS.get(mode);
+if (demo === undefined) {
+  console.error(`error: invalid MODE "${mode}". Expected l2 (the default) or bgp`);
+  process.exit(2);
+}
+await demo(await installBerth());
+// Node.js would wait for the BGP router, which keeps running with the lab.
+process.exit(0);
