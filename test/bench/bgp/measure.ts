@@ -17,12 +17,13 @@ import { type BgpFigure, BgpFixture, type PeerSpec } from "./fixture.ts";
 import { berthProduct, metallbProduct, type Product } from "./products.ts";
 import { createClientSegment, type MonitoredRouter, startRouter } from "./routers.ts";
 
+/** Half of what `memory/…` waits, to keep the run short. */
 const SETTLE_MS = 30_000;
 
 /** Measures new speaker processes, because the old ones keep memory that earlier figures needed. */
 async function measureMemory(fixture: BgpFixture, peers: PeerSpec | undefined): Promise<Measurement> {
-  await fixture.many();
   await fixture.setPeers(peers);
+  await fixture.many();
   const { namespace, selector } = fixture.product.speakers;
   await fixture.berth.kubectl("-n", namespace, "delete", "pods", "-l", selector);
   await fixture.untilSpeakersReplaced();
@@ -56,10 +57,10 @@ const BERTH_FIGURES: readonly BgpFigure[] = [
   deadNode("bgp/dead/bfd-300", { bfd: {} }, 300, 5),
   deadNode("bgp/dead/bfd-100", { bfd: { intervalMs: 100 } }, 100, 5),
   deadNode("bgp/dead/hold", {}, 3_000, 3),
-  { name: "bgp/routes", unit: "ms", measure: measureManyRoutes },
-  memory("bgp/memory/announced", {}),
-  memory("bgp/memory/bfd", { bfd: {} }),
   memory("bgp/memory/unannounced", undefined),
+  memory("bgp/memory/announced", {}),
+  { name: "bgp/routes", unit: "ms", measure: measureManyRoutes },
+  memory("bgp/memory/bfd", { bfd: {} }),
 ];
 
 const METALLB_FIGURES: readonly BgpFigure[] = [
