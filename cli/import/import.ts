@@ -49,7 +49,7 @@ import { formatImportYaml } from "./write.ts";
 export type Product = "metallb" | "openelb" | "purelb" | "kube-vip" | "cilium";
 
 export interface ImportResult {
-  /** The IPPools and BGPPeers, then merge patches for Services. Apply them in this order before Berth's controller starts. */
+  /** The IPPools, the BGPPeers and merge patches for Services. Apply them before Berth's controller starts. */
   readonly objects: readonly (PoolObject | PeerObject | ServicePatch)[];
   /** How Berth will behave differently and what to do about it, most important first. */
   readonly notes: readonly Note[];

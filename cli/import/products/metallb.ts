@@ -5,7 +5,6 @@
  * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object. A
  * `PoolDraft` is an imported pool, expressed in the fields of Berth's IPPool but still under its original name.
  */
-
 import type { BgpRules } from "../../../lib/model/bgp/rules.ts";
 import { asInteger, fields, type Json } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
