@@ -1,0 +1,123 @@
+/** Migrates from a real MetalLB in native BGP mode to Berth with the commands from docs/migrating.md. */
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { archivePath, root } from "../../scripts/image/names.ts";
+import { type Metallb, prepareMetallb } from "../lab/addons/metallb.ts";
+import { Router } from "../lab/addons/routers.ts";
+import { runOrThrow } from "../lab/host/run.ts";
+import type { Lab } from "../lab/lab.ts";
+import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
+import { type SharedLab, withLab } from "../lab/shared.ts";
+import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
+import { ALL_NODES, documented, ROUTER_HOSTS } from "./bgp-network.ts";
+import { installMetallb, metallbNamespace, metallbObject, uninstallMetallb } from "./metallb.ts";
+import { followMigrationSteps, importMetallb } from "./migration-steps.ts";
+import { Tenant } from "./tenant.ts";
+
+const PASSWORD = "ge'heim$1";
+const PERMISSION = join(root, "deploy/optional/bgp-passwords.yaml");
+
+let shared: SharedLab;
+let lab: Lab;
+let berth: Berth;
+let tenant: Tenant;
+let metallb: Metallb;
+let router: Router;
+
+function configuration(peerAddress: string): readonly object[] {
+  const peer = { myASN: 64512, peerASN: 64500 };
+  const unused = { peerAddress: "10.99.0.253", nodeSelectors: [{ matchLabels: { no: "node" } }] };
+  const metadata = { name: "md5", namespace: metallbNamespace };
+  return [
+    { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/basic-auth", metadata, stringData: { password: "other" } },
+    metallbObject("IPAddressPool", "routed", { addresses: ["10.50.0.16/28"] }),
+    metallbObject("Community", "names", { communities: [{ name: "inside", value: "64512:100" }] }),
+    metallbObject("BGPPeer", "router", { ...peer, peerAddress, password: PASSWORD }),
+    metallbObject("BGPPeer", "unused", { ...peer, ...unused, passwordSecret: metadata }),
+    metallbObject("BGPAdvertisement", "hosts", { communities: ["inside"], peers: ["router"] }),
+    metallbObject("BGPAdvertisement", "aggregate", { aggregationLength: 28 }),
+  ];
+}
+
+beforeAll(async () => {
+  metallb = await prepareMetallb();
+  shared = await withLab();
+  lab = shared.lab;
+  berth = new Berth(lab);
+  tenant = new Tenant(berth, "migration-bgp");
+  const host = lab.host(ROUTER_HOSTS.frr);
+  await createRemoteSegment([host]);
+  const config = documented("frr").replace(" bgp listen", (line) => ` neighbor nodes password ${PASSWORD}\n${line}`);
+  router = await Router.start({
+    kind: "frr",
+    namespace: host.namespace,
+    config,
+    spawn: (argv) => lab.spawn(host.name, argv),
+  });
+  // Remove what an earlier test left installed.
+  await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
+  await installMetallb(berth, metallb, configuration(host.ipv4));
+  await lab.loadImage(archivePath);
+  await tenant.build();
+}, 1_500_000);
+
+afterAll(async () => {
+  await uninstallMetallb(berth, metallb);
+  await router.stop();
+  await removeRemoteSegment([lab.host(ROUTER_HOSTS.frr)]);
+  await berth.install();
+  await berth.kubectl("delete", "bgpp", "--all");
+  await berth.kubectl("delete", "-f", PERMISSION, "--ignore-not-found");
+  await berth.kubectl("-n", berthNamespace, "delete", "secret", "bgp-password", "bgp-password-2", "--ignore-not-found");
+  await tenant.clear();
+  await shared.release();
+}, 400_000);
+
+/** Waits until every node announces the aggregate, and the host route with its community. */
+async function expectAnnounced(address: string): Promise<void> {
+  const nextHops = ALL_NODES.map((name) => lab.node(name).ipv4);
+  await lab.waitFor(
+    "the routes",
+    async () => {
+      expect(await router.routes()).toEqual({ [address]: nextHops, "10.50.0.16/28": nextHops });
+      const { paths } = JSON.parse(await router.command(`show bgp ipv4 unicast ${address}/32 json`));
+      expect(paths).toMatchObject(nextHops.map(() => ({ community: { string: "64512:100" } })));
+      return true;
+    },
+    { timeoutMs: 60_000 },
+  );
+  await berth.waitUntilReachable("remote", target(address));
+}
+
+test("the router gets the same routes from Berth, and each node's session ends only once", async () => {
+  // Allocating from scratch would give the Service the first address instead.
+  await berth.apply(tenant.serviceManifest("first"));
+  await tenant.address("first");
+  await berth.apply(tenant.serviceManifest("web"));
+  const address = await tenant.address("web");
+  await tenant.remove("first");
+  await expectAnnounced(address);
+  const dropsBefore = router.sessionDrops;
+
+  const pools = await importMetallb(lab);
+  expect(pools).not.toContain("heim");
+  await followMigrationSteps(lab, pools, async () => {
+    for (const command of pools.match(/(?<=^# )kubectl .* create secret .*/gm) ?? [])
+      await runOrThrow(["sh", "-c", command]);
+    await berth.kubectl("apply", "-f", PERMISSION);
+  });
+  await berth.ready();
+  await uninstallMetallb(berth, metallb);
+
+  expect(await tenant.address("web")).toBe(address);
+  await expectAnnounced(address);
+  expect(router.sessionDrops - dropsBefore).toBe(ALL_NODES.length);
+  const copy = await lab.get(`/api/v1/namespaces/${berthNamespace}/secrets/bgp-password-2`);
+  expect(copy).toMatchObject({ data: { password: btoa("other") } });
+}, 600_000);
+
+test("the API server accepts the import of every MetalLB field", async () => {
+  const input = await importMetallb(lab, join(root, "test/cli/import/every-field.yaml"));
+  const output = await runOrThrow([lab.kubectlPath, "apply", "--dry-run=server", "-o=name", "-f", "-"], { input });
+  expect(output).toContain("bgppeer.berth.dev/router");
+}, 60_000);
