@@ -44,8 +44,8 @@ export function readRouter(reader: FieldReader, addressField: string, interfaceF
   const ip = parseIp(address.replace(/%.*/, ""));
   if (!ip.ok) return reader.reject(addressField, "must be the router's IP address, such as 10.0.0.1");
   const text = formatIp(ip.value);
-  // Unlike an IPPool, a BGPPeer accepts IPv4 link-local addresses.
-  if (checkUsable(ip.value).ok || text.startsWith("169.254.")) return { addresses: [text] };
+  // Unlike an IPPool, a BGPPeer accepts IPv4 link-local and loopback addresses.
+  if (checkUsable(ip.value).ok || /^(169\.254\.|127\.|::1$)/.test(text)) return { addresses: [text] };
   const remedy = "Create a BGPPeer with another address of the router, or with spec.interface for a link-local one";
   addNote(
     reader.report,

@@ -53,6 +53,10 @@ describe("BGPPeer", () => {
     expect(runPeers(peer(spec))).toMatchObject({ problems: [containing(`BGPPeer tor, ${problem}`)] });
   });
 
+  test.each(["127.0.0.1", "::1", "169.254.0.1"])("accepts the router %s", (peerAddress) => {
+    expect(runPeers(peer({ peerAddress })).peers).toEqual({ tor: { ...TOR, addresses: [peerAddress] } });
+  });
+
   test.each([{ vrf: "red" }, { dynamicASN: "external" }, { peerAddress: "fe80::1%eth0" }])(
     "skips a peer with %j, and does not send its routes to another one",
     (spec) => {
