@@ -34,6 +34,7 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
   announcing: 60,
+  "bgp-bfd": 80,
   "bgp-faults": 240,
   "bgp-routes": 50,
   "broken-update": 420,
@@ -111,6 +112,7 @@ export const RELEASE_TESTS = [
   "matrix/mass-500",
   "ingress",
   "migration",
+  "migration-bgp",
   "flannel/smoke",
   "flannel/matrix/cable",
   "1.31/crds",
