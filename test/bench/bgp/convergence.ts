@@ -68,8 +68,13 @@ export async function measureManyRoutes(fixture: BgpFixture): Promise<Measuremen
   for (let run = 0; run < runs(6); run += 1) {
     const node = nodeOfRun(fixture, run);
     await fixture.setPeers({});
+    // If the node reconnected at once, FRR could leave some of its routes in the kernel throughout.
+    await fixture.lab.addFaults([{ label: "reconnect", from: [node.name], match: "tcp dport 179 tcp flags syn" }]);
     const resetAt = Date.now();
     await frr.router.command(`clear bgp ${node.ipv4}`);
+    const removedAt = () => frr.timeOfAll(addresses, resetAt, (change) => !isVia(node, change));
+    await fixture.lab.waitFor(`FRR to remove the routes of ${node.name}`, removedAt);
+    await fixture.lab.removeFaults("reconnect");
     const upLine = new RegExp(`^\\S+ \\S+(?= .*%ADJCHANGE: neighbor ${node.ipv4}\\b.* Up$)`, "gm");
     const elapsedMs = () => {
       const upAt = Date.parse(frr.router.log.match(upLine)?.at(-1) ?? "");

@@ -66,7 +66,8 @@ const BERTH_FIGURES: readonly BgpFigure[] = [
 const METALLB_FIGURES: readonly BgpFigure[] = [
   { name: "bgp/metallb/endpoint", unit: "ms", measure: measureEndpoint },
   disruption("bgp/metallb/update", updateSpeakers),
-  { name: "bgp/metallb/routes", unit: "ms", measure: measureManyRoutes },
+  // Outside the prefix "bgp/", because creating its Services adds two minutes.
+  { name: "metallb/bgp-routes", unit: "ms", measure: measureManyRoutes },
   // Comes last, because the node becomes NotReady during the hold time of 90 s.
   deadNode("bgp/metallb/dead", {}, 30_000, 1),
 ];
