@@ -44,7 +44,7 @@ export class TcpConnection {
 
   /** Throws if the socket cannot be created, for example on a node without IPv6. */
   constructor(options: ConnectionOptions, events: ConnectionEvents) {
-    const [host = ""] = options.address.split("%");
+    const [host = "", zone] = options.address.split("%");
     const buffer = new Uint8Array(READ_BUFFER_BYTES);
     const callback = (length: number) => {
       this.#events?.onData(buffer.subarray(0, length));
@@ -66,6 +66,7 @@ export class TcpConnection {
     });
     this.#closed = new Promise((resolve) => this.#socket.on("close", () => resolve()));
     this.#socket.on("close", () => this.#events?.onClose(error));
+    if (zone !== undefined) connectInZone(this.#socket, zone);
     this.#socket.connect({ host, port: options.port }, () => this.#events?.onConnect());
   }
 
@@ -93,7 +94,18 @@ export class TcpConnection {
   }
 }
 
-/** Sets the options that must apply to the SYN. The zone is one of them, because Node.js rejects some interface names. */
+/**
+ * Node.js rejects a zone with certain characters, such as "br_ex", and without a zone libuv picks the first interface. So
+ * this adds the zone after Node.js has checked the address. It relies on the internals of the pinned Node.js version.
+ */
+function connectInZone(socket: Socket, zone: string): void {
+  type Connect = (request: unknown, address: string, port: number) => number;
+  const handle = (socket as unknown as { _handle: { connect6: Connect } })._handle;
+  const connect = handle.connect6.bind(handle);
+  handle.connect6 = (request, address, port) => connect(request, `${address}%${zone}`, port);
+}
+
+/** Sets the options that must apply to the SYN. Binding to the zone fails if the interface does not exist. */
 function createSocket({ address, password, source }: ConnectionOptions): BoundSocket {
   const [host = "", zone] = address.split("%");
   const family = host.includes(":") ? 6 : 4;

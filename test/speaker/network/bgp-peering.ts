@@ -64,9 +64,13 @@ export function createNamespace(): string {
   return namespace;
 }
 
-/** Connects a node and a router by a veth pair. The node's interface has a name that Node.js rejects as a zone. */
+/**
+ * Connects a node and a router by a veth pair. The node's interface has a name that Node.js rejects as a zone, and is not
+ * its first with a link-local address.
+ */
 export function createLink({ isNumbered = true } = {}) {
   const [node, namespace] = [createNamespace(), createNamespace()];
+  run(`ip -n ${node} addr add fe80::2/64 dev lo nodad`);
   run(`ip -n ${node} link add eth0 type veth peer name eth0 netns ${namespace}`);
   for (const [ns, host, name] of [[node, 1, "to_router"] as const, [namespace, 9, "eth0"] as const]) {
     if (isNumbered) addAddresses(ns, host);
