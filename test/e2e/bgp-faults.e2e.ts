@@ -7,7 +7,7 @@ import { remoteClient } from "../lab/network/remote-segment.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { type Release, releasedBerth } from "../lab/toolchain/released.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, documented, ROUTER_HOSTS } from "./bgp-network.ts";
+import { ALL_NODES, BgpNetwork, documented } from "./bgp-network.ts";
 import { backend, namespace, pool, service } from "./manifests.ts";
 
 const ns = "bgp-faults";
@@ -52,10 +52,6 @@ afterAll(async () => {
   await shared.release();
 }, 400_000);
 
-function patch(object: string, spec: object): Promise<string> {
-  return berth.kubectl("patch", object, "--type=merge", "-p", JSON.stringify({ spec }));
-}
-
 function annotateNodes(nodes: readonly string[], annotation: string): Promise<string> {
   return berth.kubectl("annotate", "node", ...nodes, annotation);
 }
@@ -96,17 +92,17 @@ test.each([
   [{ holdSeconds: 1 }, /spec\.holdSeconds: Invalid value: 1/],
 ])("the invalid BGPPeer %j is refused with field and value, and the sessions stay", async (spec, message) => {
   const drops = network.sessionDrops;
-  await expect(patch("bgpp/router", spec)).rejects.toThrow(message);
+  await expect(network.patch("bgpp/router", spec)).rejects.toThrow(message);
   await network.untilPeerStatus("router", { sessions: "3/3" });
   expect(network.sessionDrops).toEqual(drops);
 });
 
 test("with `peers: []`, the Service keeps its addresses and no node announces them", async () => {
   const drops = network.sessionDrops;
-  await patch("ippool/routed", { bgp: { peers: [] } });
+  await network.patch("ippool/routed", { bgp: { peers: [] } });
   await network.untilNextHops(addresses, []);
   expect(await berth.addresses("web", 2, ns)).toEqual(addresses);
-  await patch("ippool/routed", { bgp: { peers: null } });
+  await network.patch("ippool/routed", { bgp: { peers: null } });
   await network.untilNextHops(addresses, ALL_NODES);
   expect(network.sessionDrops).toEqual(drops);
 });
@@ -115,10 +111,10 @@ test("a pool changes from layer 2 to both modes, and then to BGP only", async ()
   const address = ON_LINK.changing;
   await berth.holder(address);
   await network.untilNextHops([address], []);
-  await patch("ippool/changing", { l2: {}, bgp: {} });
+  await network.patch("ippool/changing", { l2: {}, bgp: {} });
   await network.untilNextHops([address], ALL_NODES);
   expect(await berth.replyingMacs(address, "c1", 1)).toHaveLength(1);
-  await patch("ippool/changing", { l2: null });
+  await network.patch("ippool/changing", { l2: null });
   await lab.waitFor("the holder to release the address", async () =>
     (await berth.vip(address)).status?.holder?.node ? undefined : true,
   );
@@ -128,21 +124,19 @@ test("a pool changes from layer 2 to both modes, and then to BGP only", async ()
 });
 
 test("a rolling restart of the speakers changes no route, and open streams survive", async () => {
-  const monitors = Object.values(ROUTER_HOSTS).map((host) => lab.spawn(host, ["ip", "-oneline", "monitor", "route"]));
   const clients = addresses.flatMap((address) => [
     lab.connect("remote", target(address), { everyMs: 50 }),
     lab.connect("remote", target(address, 9000), { mode: "stream", everyMs: 100 }),
   ]);
   for (const client of clients) await client.untilOk(10);
   const drops = network.sessionDrops;
-  await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
-  await berth.ready();
-  // The routers drop what a new speaker has not announced again after the default restartSeconds at the latest.
-  await new Promise((resolve) => setTimeout(resolve, 16_000));
+  await network.expectNoRouteChange(addresses, async () => {
+    await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
+    await berth.ready();
+    // The routers drop what a new speaker has not announced again after the default restartSeconds at the latest.
+    await new Promise((resolve) => setTimeout(resolve, 16_000));
+  });
   const summaries = await Promise.all(clients.map((client) => client.finish()));
-  await Promise.all(monitors.map((monitor) => monitor.stop()));
-  const changes = monitors.map(({ lines }) => lines.filter((line) => addresses.some((one) => line.includes(one))));
-  expect(changes).toEqual([[], []]);
   expect(summaries.map(({ errors }) => errors)).toEqual([{}, {}, {}, {}]);
   expect(summaries.flatMap(({ connections }) => connections ?? [])).toEqual([1, 1]);
   expect(network.sessionDrops).toEqual(drops.map((count) => count + ALL_NODES.length));
@@ -164,19 +158,19 @@ test.each([
   ["router", { asn: 64999 }, /64500.*64999|64999.*64500/],
   ["bird", { localASN: 64999 }, /64999/],
 ])("BGPPeer %s with the wrong %j says so, and recovers after the fix", async (name, spec, message) => {
-  await patch(`bgpp/${name}`, spec);
+  await network.patch(`bgpp/${name}`, spec);
   const down = ALL_NODES.map((node) => ({ node, reason: "WrongASN", message: expect.stringMatching(message) }));
   await network.untilPeerStatus(name, { sessions: "0/3", downSessions: down });
   expect(await berth.kubectl("get", "bgpp", name)).toMatch(message);
-  await patch(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
+  await network.patch(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
   await network.untilNextHops(addresses, ALL_NODES, 60_000);
 });
 
 test("a BGPPeer reports a host without BGP, and without addresses it peers with the default gateway", async () => {
-  await patch("bgpp/router", { addresses: [lab.host("c1").ipv4] });
+  await network.patch("bgpp/router", { addresses: [lab.host("c1").ipv4] });
   const downSessions = ALL_NODES.map((node) => ({ node, reason: "Refused" }));
   await network.untilPeerStatus("router", { sessions: "0/3", downSessions });
-  await patch("bgpp/router", { addresses: null });
+  await network.patch("bgpp/router", { addresses: null });
   await network.untilPeerStatus("router", { sessions: "3/3" });
   await network.untilNextHops(addresses, ALL_NODES);
 });

@@ -8,7 +8,8 @@ import { readPage } from "../docs/tables.ts";
 import { Router, type RouterKind } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
-import type { Berth } from "./berth.ts";
+import { failuresOf } from "../lab/network/spawned.ts";
+import { type Berth, target } from "./berth.ts";
 import { withLabSubnets } from "./manifests.ts";
 
 export const ALL_NODES = ["n1", "n2", "n3"] as const;
@@ -24,6 +25,11 @@ export function documented(language: "yaml" | "frr" | "bird" | "sh"): string {
 /** The BGPPeer "router", which is FRR, and the IPPool "routed". */
 export function documentedObjects(): readonly object[] {
   return loadAll(documented("yaml")) as object[];
+}
+
+/** A BGPPeer for a router in the page's AS. */
+export function bgpPeer(name: string, spec: object): object {
+  return { apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name }, spec: { asn: 64500, ...spec } };
 }
 
 export interface BgpOverrides {
@@ -54,12 +60,8 @@ export class BgpNetwork {
     await createRemoteSegment(this.#hosts);
     for (const kind of ["frr", "bird"] as const) await this.#startRouter(kind);
     const [router, pool] = documentedObjects() as [{ spec: object }, object];
-    const birdSpec = { asn: 64500, addresses: [this.#lab.host(ROUTER_HOSTS.bird).ipv4] };
-    await this.#berth.apply({ ...router, spec: { ...router.spec, ...overrides.peers?.router } }, pool, {
-      ...router,
-      metadata: { name: "bird" },
-      spec: { ...birdSpec, ...overrides.peers?.bird },
-    });
+    const bird = bgpPeer("bird", { addresses: [this.#lab.host(ROUTER_HOSTS.bird).ipv4], ...overrides.peers?.bird });
+    await this.#berth.apply({ ...router, spec: { ...router.spec, ...overrides.peers?.router } }, pool, bird);
   }
 
   async #startRouter(kind: RouterKind): Promise<void> {
@@ -113,6 +115,46 @@ export class BgpNetwork {
     await this.#lab.waitFor(`the next hops of ${addresses.join(", ")} to be [${nodes.join(", ")}]`, matches, {
       timeoutMs,
     });
+  }
+
+  /** Checks that every new connection opens during a change. Open ones may break, because the routers rehash. */
+  async expectNoConnectionLost(addresses: readonly string[], change: () => Promise<unknown>): Promise<void> {
+    const clients = addresses.map((address) => this.#lab.connect("remote", target(address), { everyMs: 20 }));
+    try {
+      for (const client of clients) await client.untilOk(10);
+      await change();
+      for (const client of clients) await client.untilOk(30);
+      const summaries = await Promise.all(clients.map((client) => client.finish()));
+      expect(summaries.map((summary) => failuresOf(summary).lost)).toEqual(addresses.map(() => ({})));
+    } finally {
+      await Promise.all(clients.map(({ process }) => process.stop()));
+    }
+  }
+
+  /** Runs a change, and returns what `ip monitor` printed meanwhile about the addresses' routes on each router. */
+  async routeChanges(
+    addresses: readonly string[],
+    change: () => Promise<unknown>,
+  ): Promise<Record<RouterKind, readonly string[]>> {
+    const monitor = (host: string) => this.#lab.spawn(host, ["ip", "-oneline", "monitor", "route"]);
+    const [frr, bird] = [monitor(ROUTER_HOSTS.frr), monitor(ROUTER_HOSTS.bird)];
+    try {
+      await change();
+    } finally {
+      await Promise.all([frr.stop(), bird.stop()]);
+    }
+    const isRelevant = (line: string) => line.split(" ").some((word) => addresses.includes(word));
+    return { frr: frr.lines.filter(isRelevant), bird: bird.lines.filter(isRelevant) };
+  }
+
+  /** Checks that a change leaves the addresses' routes on both routers untouched. */
+  async expectNoRouteChange(addresses: readonly string[], change: () => Promise<unknown>): Promise<void> {
+    expect(await this.routeChanges(addresses, change)).toEqual({ frr: [], bird: [] });
+  }
+
+  /** Merges fields into the spec of an object such as "bgpp/router". */
+  patch(object: string, spec: object): Promise<string> {
+    return this.#berth.kubectl("patch", object, "--type=merge", "-p", JSON.stringify({ spec }));
   }
 
   /** Waits until a BGPPeer's status contains `expected`. */

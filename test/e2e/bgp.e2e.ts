@@ -1,7 +1,6 @@
 /** Follows docs/bgp.md with real routers: sessions, routes, traffic and planned withdrawals. */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
-import { failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { ALL_NODES, BgpNetwork, documentedObjects } from "./bgp-network.ts";
@@ -40,16 +39,6 @@ afterAll(async () => {
   await shared.release();
 }, 240_000);
 
-/** Checks that every new connection opens during a change. Open ones may break, because the routers rehash. */
-async function expectNoConnectionLost(change: () => Promise<void>): Promise<void> {
-  const clients = addresses.map((address) => lab.connect("remote", target(address), { everyMs: 20 }));
-  for (const client of clients) await client.untilOk(10);
-  await change();
-  for (const client of clients) await client.untilOk(30);
-  const summaries = await Promise.all(clients.map((client) => client.finish()));
-  expect(summaries.map((summary) => failuresOf(summary).lost)).toEqual([{}, {}]);
-}
-
 test("the example file has the page's objects", () => {
   expect(example("bgp")).toEqual(documentedObjects());
 });
@@ -76,7 +65,7 @@ test("all nodes are next hops in both families, and each carries traffic", async
 });
 
 test("the exclude label withdraws a node's routes without losing a new connection or a session", async () => {
-  await expectNoConnectionLost(async () => {
+  await network.expectNoConnectionLost(addresses, async () => {
     await berth.kubectl("label", "node", "n2", `${EXCLUDE_LABEL}=`);
     await network.untilNextHops(addresses, ["n1", "n3"]);
     await berth.kubectl("label", "node", "n2", `${EXCLUDE_LABEL}-`);
@@ -86,7 +75,7 @@ test("the exclude label withdraws a node's routes without losing a new connectio
 });
 
 test("a deleted speaker withdraws its routes without losing a new connection", async () => {
-  await expectNoConnectionLost(async () => {
+  await network.expectNoConnectionLost(addresses, async () => {
     await berth.kubectl("-n", berthNamespace, "delete", "pod", await berth.speakerOn("n2"), "--wait=false");
     await network.untilNextHops(addresses, ["n1", "n3"]);
     await network.untilNextHops(addresses, ALL_NODES, 60_000);
