@@ -66,10 +66,9 @@ const BERTH_FIGURES: readonly BgpFigure[] = [
 const METALLB_FIGURES: readonly BgpFigure[] = [
   { name: "bgp/metallb/endpoint", unit: "ms", measure: measureEndpoint },
   disruption("bgp/metallb/update", updateSpeakers),
+  deadNode("bgp/metallb/dead", {}, 30_000, 1),
   // Outside the prefix "bgp/", because creating its Services adds two minutes.
   { name: "metallb/bgp-routes", unit: "ms", measure: measureManyRoutes },
-  // Comes last, because the node becomes NotReady during the hold time of 90 s.
-  deadNode("bgp/metallb/dead", {}, 30_000, 1),
 ];
 
 export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES].map(({ name }) => name);
