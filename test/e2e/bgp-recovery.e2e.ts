@@ -152,28 +152,6 @@ test("a rebooted node announces again only once kube-proxy runs", async () => {
   await berth.ready();
 }, 240_000);
 
-test("without the API server, the routes stay, and a restarted router gets them again", async () => {
-  await berth.apply(service("obsolete", routed));
-  const obsolete = await berth.address("obsolete", ns);
-  await network.untilNextHops([obsolete], ALL_NODES);
-  const drops = network.router("frr").sessionDrops;
-  const changes = await network.routeChanges(addresses, async () => {
-    await lab.stopApiServer();
-    try {
-      await sleep(2 * LEASE_EXPIRY_MS);
-      await network.restartRouter("bird");
-      await network.untilNextHops(addresses, ALL_NODES);
-    } finally {
-      await lab.startApiServer();
-    }
-    // The speakers follow changes again. A new Service would also wait for kube-controller-manager to recover.
-    await berth.kubectl("-n", ns, "delete", "service/obsolete");
-    await network.untilNextHops([obsolete], [], 90_000);
-  });
-  expect(changes.frr).toEqual([]);
-  expect(network.sessionDrops).toEqual([drops, 0]);
-}, 240_000);
-
 test("routers that flood, send garbage, stay silent or reset disturb neither layer 2 nor other sessions", async () => {
   await berth.holder(LAYER2_ADDRESS);
   await berth.waitUntilReachable("c1", target(LAYER2_ADDRESS));
@@ -198,3 +176,26 @@ test("routers that flood, send garbage, stay silent or reset disturb neither lay
     await berth.kubectl("delete", "--ignore-not-found", "bgpp", ...faults);
   }
 });
+
+// This comes last, because the control plane needs up to a minute to recover.
+test("without the API server, the routes stay, and a restarted router gets them again", async () => {
+  await berth.apply(service("obsolete", routed));
+  const obsolete = await berth.address("obsolete", ns);
+  await network.untilNextHops([obsolete], ALL_NODES);
+  const drops = network.router("frr").sessionDrops;
+  const changes = await network.routeChanges(addresses, async () => {
+    await lab.stopApiServer();
+    try {
+      await sleep(2 * LEASE_EXPIRY_MS);
+      await network.restartRouter("bird");
+      await network.untilNextHops(addresses, ALL_NODES);
+    } finally {
+      await lab.startApiServer();
+    }
+    // The speakers follow changes again. A new Service would also wait for kube-controller-manager to recover.
+    await berth.kubectl("-n", ns, "delete", "service/obsolete");
+    await network.untilNextHops([obsolete], [], 90_000);
+  });
+  expect(changes.frr).toEqual([]);
+  expect(network.sessionDrops).toEqual([drops, 0]);
+}, 240_000);
