@@ -12,7 +12,7 @@ import { API_VERSION } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import { systemScheduler } from "../../../lib/runtime/scheduler.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
@@ -20,6 +20,7 @@ import { type OwnNode, planRoutes, type RoutePlan, rankOf } from "../routes.ts";
 import { describeLostPeer, planSessions, reportSessions, type SessionPlan } from "../sessions.ts";
 import { PasswordWatcher } from "./password-watcher.ts";
 import { RouterDiscovery } from "./router-discovery.ts";
+import { SettledEndpoints } from "./settled-endpoints.ts";
 
 export interface BgpSpeakerOptions {
   readonly node: string;
@@ -43,7 +44,7 @@ export class BgpSpeaker {
   readonly #discovery: RouterDiscovery;
   /** Only those with a `bgp` block. */
   readonly #vips = new Map<string, VirtualIP>();
-  readonly #endpoints = new Map<string, ServiceEndpoints>();
+  readonly #endpoints: SettledEndpoints;
   #node: OwnNode;
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
   #engine: BgpEngine | undefined;
@@ -62,6 +63,7 @@ export class BgpSpeaker {
     const { node: name, strictExcludeLabel } = options;
     this.#node = { name, info: undefined, strictExcludeLabel, wasProxyReady: false };
     const update = () => this.#scheduleUpdate();
+    this.#endpoints = new SettledEndpoints(name, options.deps.scheduler ?? systemScheduler, update);
     // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.
     const watch = { path: apiPath(API_VERSION, "bgppeers"), isOptional: true, parse: parseBGPPeer };
     this.#peers = createInformer(options.api, { ...watch, onChange: update, onSynced: update }, options.deps);
@@ -133,8 +135,8 @@ export class BgpSpeaker {
         this.#vips.set(event.name, event.vip);
         return true;
       case "endpoints":
-        if (event.endpoints === undefined) this.#endpoints.delete(event.service);
-        else this.#endpoints.set(event.service, event.endpoints);
+        // While a new process fills its caches, endpoints only seem new.
+        this.#endpoints.set(event.service, event.endpoints, this.#isSynced && this.#vips.size > 0);
         return this.#vips.size > 0;
       case "node":
         if (event.name !== this.#node.name) return false;
@@ -172,7 +174,8 @@ export class BgpSpeaker {
     });
     const node = this.#node;
     const { configs } = this.#sessionPlan;
-    const { routes, ...plan } = planRoutes({ node, peers, vips: [...this.#vips.values()], endpoints: this.#endpoints });
+    const endpoints = this.#endpoints.byService;
+    const { routes, ...plan } = planRoutes({ node, peers, vips: [...this.#vips.values()], endpoints });
     this.#plan = plan;
     const bfdOf = (name: string) => peers.find(({ meta }) => meta.name === name)?.bfd;
     this.#engine.configure(

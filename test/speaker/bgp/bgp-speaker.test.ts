@@ -179,6 +179,25 @@ describe("routes", () => {
     expect(harness.sessions).toEqual(["a 10.0.0.1", "b 10.0.0.2", `dmz 10.0.0.3 ${ADDRESS}`]);
   });
 
+  test.each([
+    { when: "moves here", from: ["n2"], ready: ["n1"], terminating: ["n2"], announces: [false, true, true] },
+    { when: "moves away", from: ["n1"], ready: ["n2"], terminating: ["n1"], announces: [true, true, false] },
+    { when: "replaces a dead one", from: ["n2"], ready: ["n1"], terminating: [], announces: [true, true, true] },
+    { when: "is the first", from: [], ready: ["n1"], terminating: [], announces: [true, true, true] },
+  ])("wait for kube-proxy only while another node serves, when a Local pod $when", async (row) => {
+    const harness = new Harness();
+    await harness.start([peer("tor", {}, { n1: 0, n2: 0 })]);
+    await harness.serve("Local", row.from);
+    await harness.serve("Local", row.ready, row.terminating);
+    const announces: boolean[] = [];
+    for (const elapsedMs of [0, 2_500, 1_000]) {
+      await harness.time.advance(elapsedMs);
+      await nextUpdate();
+      announces.push(harness.desired?.[0]?.routes.has(ADDRESS) === true);
+    }
+    expect(announces).toEqual(row.announces);
+  });
+
   test("stay while kube-proxy restarts", async () => {
     const harness = new Harness();
     await harness.start([peer("tor", {}, { n2: 0 })]);
