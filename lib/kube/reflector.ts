@@ -128,10 +128,13 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
       // finish.
       if (phase.type === "listing" && !phase.versionOnly) return unchanged(state);
       return onRelist(state, now, state.lastListWasFast ? STALE_RELIST_TIMEOUT_MS : LIST_TIMEOUT_MS);
-    case "retry-now":
+    case "retry-now": {
+      // A restarted API server answers 429 until its caches are ready. The outage's back-off must not apply to that.
+      const reset = { ...state, failures: 0 };
       return phase.type === "waiting" && !phase.isServerRequested
-        ? resumeAfterWait(state, phase.next, now)
-        : unchanged(state);
+        ? resumeAfterWait(reset, phase.next, now)
+        : unchanged(reset);
+    }
     case "tick":
       return onTick(state, now);
     default:

@@ -109,11 +109,10 @@ export class BgpSpeaker {
     for (const one of this.#informers) one.relistIfStale();
   }
 
-  /** Call it regularly, because nothing reports a changed default route, a new router or a granted permission. */
+  /** Call it regularly, because nothing reports a changed default route or a new router. */
   poll(): void {
     if (this.#stopped !== undefined) return;
     this.#discovery.poll(this.#sessions);
-    for (const one of this.#passwords.informers) one.retryNow();
     if (this.#readGateways().join() !== this.#gateways.join()) this.#scheduleUpdate();
   }
 

@@ -478,6 +478,13 @@ describe("the reflector", () => {
     expect(new Set(delays.map((delay, attempt) => (delay / 2 ** attempt).toFixed(3))).size).toBeGreaterThan(5);
   });
 
+  test("after retry-now, a 429 delays the watch only by its Retry-After", () => {
+    const waiting = run([...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]]).state;
+    const { state } = stepReflector({ ...waiting, failures: 20 }, { type: "retry-now" }, 10);
+    const { wakeAt } = stepReflector(state, { type: "watch-ended", watch: state.sequence, failure: throttled }, 10);
+    expect(wakeAt).toBe(7_010);
+  });
+
   test("an event resets the failure count, but a list alone does not", () => {
     const failed = run([...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]]);
     expect(failed.state.failures).toBe(1);

@@ -368,10 +368,10 @@ describe("passwords", () => {
     expect(reportOf(harness)).toMatchObject({ reason, message: expect.stringContaining(text) });
   });
 
-  test("a new permission takes effect at the next poll", async () => {
+  test("a new permission takes effect at the next retry", async () => {
     const harness = await start(signed);
     await respond(harness, forbidden);
-    harness.speaker.poll();
+    await harness.time.advance(100);
     await respond(harness, list(secret("s3cret")));
     expect(passwordsOf(harness)).toEqual(["s3cret"]);
   });
@@ -402,7 +402,7 @@ describe("passwords", () => {
     await nextUpdate();
     await respond(successor, forbidden);
     expect(successor.speaker.takeOverProblem(lease)).toContain("may not read Secret berth-system/md5");
-    successor.speaker.poll();
+    await successor.time.advance(100);
     await respond(successor, list(secret("s3cret")));
     expect([successor.speaker.takeOverProblem(lease), successor.desired]).toEqual([undefined, undefined]);
   });
