@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "@jest/globals";
 import type { RouterKind } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
+import { failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { ALL_NODES, BgpNetwork, bgpPeer, ROUTER_HOSTS } from "./bgp-network.ts";
@@ -166,7 +167,7 @@ test("a node that reports NetworkUnavailable withdraws its routes, and keeps its
   expect(network.sessionDrops).toEqual(drops);
 });
 
-test("with Local, the routes follow a pod from node to node", async () => {
+test("with Local, the routes follow a pod from node to node, and wait for kube-proxy", async () => {
   const kubectl = (...args: readonly string[]) => berth.kubectl("-n", ns, ...args);
   const podNode = () => kubectl("get", "pods", "-l", "app=local", "-o", "jsonpath={.items[*].spec.nodeName}");
   // The pods' anti-affinity puts each new pod on another node.
@@ -178,12 +179,16 @@ test("with Local, the routes follow a pod from node to node", async () => {
   await berth.rollout("local", ns);
   const local = await berth.addresses("local", 2, ns);
   await untilServed(local, [await podNode()]);
+  const client = lab.connect("remote", target(local[0] ?? ""), { everyMs: 20 });
   for (let round = 0; round < 3; round += 1) {
     const old = await kubectl("get", "pods", "-l", "app=local", "-o", "name");
     await kubectl("rollout", "restart", "deployment/local");
     await kubectl("wait", "--for=delete", old.trim(), "--timeout=60s");
     await untilServed(local, [await podNode()]);
   }
+  // A route change can hit a handshake. Without the wait, each move loses about 40 connections.
+  const { lost } = failuresOf(await client.finish());
+  expect(Object.values(lost).reduce((sum, count) => sum + count, 0)).toBeLessThanOrEqual(3);
   await kubectl("delete", "deployment/local");
   await network.untilNextHops(local, []);
 });
