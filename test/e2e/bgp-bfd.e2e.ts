@@ -66,6 +66,28 @@ test("CPU load causes no false failure", async () => {
   expect(network.sessionDrops).toEqual(before);
 });
 
+test("a new Service resets no session", async () => {
+  const before = network.sessionDrops;
+  await berth.apply(service("second", { namespace: ns, app: "web", annotations: { "berth.dev/pool": "routed" } }));
+  await network.untilNextHops(await berth.addresses("second", 1, ns), ALL_NODES);
+  expect(network.sessionDrops).toEqual(before);
+});
+
+test("failures from packet loss are counted, and the sessions recover", async () => {
+  await lab.lose("n2", 50);
+  try {
+    await lab.waitFor("a BFD failure in the metrics", async () => {
+      const { stdout } = await lab.exec("n2", [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
+      expect(stdout).toMatch(/^berth_speaker_bfd_session_downs_total\{.*\} [1-9]/m);
+      return true;
+    });
+  } finally {
+    await lab.lose("n2", 0);
+  }
+  await untilAllUp();
+  await berth.ready();
+});
+
 test("a rolling update changes no route, and the new speakers resume the BFD sessions", async () => {
   const changes = await routeChangesDuring(async () => {
     await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");

@@ -188,6 +188,20 @@ test("an aggregate stays until its last Service is deleted, and delays no releas
   await network.untilNextHops([AGGREGATES[1]], []);
 });
 
+test("a node does not install the router's routes", async () => {
+  const frr = network.router("frr");
+  await frr.command("configure\nrouter bgp\nno bgp network import-check\naddress-family ipv4\nnetwork 198.51.100.0/24");
+  await eventually("FRR to send its route", async () =>
+    expect(await frr.command(`show bgp ipv4 neighbors ${lab.node("n1").ipv4} advertised-routes`)).toContain(
+      "198.51.100.0",
+    ),
+  );
+  expect(await lab.exec("n1", ["ip", "route", "show", "table", "all", "198.51.100.0/24"])).toMatchObject({
+    code: 0,
+    stdout: "",
+  });
+});
+
 test("the manual's example gives what it says, and no edit has reset a session", async () => {
   const example = /```yaml\n(bgp:[^`]+)/.exec(readPage("bgp.md"))?.[1] ?? "";
   await berth.kubectl("label", "node", "n1", "rack=backup");

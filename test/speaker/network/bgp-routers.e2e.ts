@@ -28,6 +28,8 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
     first.configure([{ ...config, holdSeconds: 12 }], [VIP4]);
     await eventually(() => expect(first.sessions).toMatchObject([{ announced: [VIP4] }]));
     await expectRoutes({ [VIP4]: ROUTES[VIP4] });
+    const neighbours = await router.command(kind === "frr" ? "show bgp neighbors" : "show protocols all");
+    expect(neighbours).toMatch(/Hold time is 12\b|Hold timer: +[\d.]+\/12\b/);
     first.configure([], []);
     await expectRoutes({});
     expect(await first.metrics()).not.toContain('peer="tor"');

@@ -4,6 +4,7 @@ import { bgpRulesJson, NO_LAYER2, usesLayer2 } from "../../../../lib/model/bgp/r
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../../lib/model/ip-pool.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../../../lib/model/next-addresses.ts";
+import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
 import { must } from "../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { ADDRESS, announcingCluster } from "./bgp-cluster.ts";
@@ -129,6 +130,7 @@ test.each<readonly [JsonObject, string]>([
     message: expect.stringContaining(`spec.bgp.routes[0].${message}`),
   });
   expect(routesOf(cluster)).toEqual({ routes: [AGGREGATE] });
+  expect(await renderMetrics()).toContain("berth_pools_invalid 1\n");
 });
 
 test.each<readonly [string, (cluster: TestCluster) => void]>([
