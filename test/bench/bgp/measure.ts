@@ -67,8 +67,7 @@ const METALLB_FIGURES: readonly BgpFigure[] = [
   { name: "bgp/metallb/endpoint", unit: "ms", measure: measureEndpoint },
   disruption("bgp/metallb/update", updateSpeakers),
   deadNode("bgp/metallb/dead", {}, 30_000, 1),
-  // Outside the prefix "bgp/", because creating its Services adds two minutes.
-  { name: "metallb/bgp-routes", unit: "ms", measure: measureManyRoutes },
+  { name: "bgp/metallb/routes", unit: "ms", measure: measureManyRoutes },
 ];
 
 export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES].map(({ name }) => name);
