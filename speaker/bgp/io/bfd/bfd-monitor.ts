@@ -111,7 +111,7 @@ export class BfdMonitor {
         const port = isOnLink(config.address, localAddress) ? SINGLE_HOP_PORT : MULTIHOP_PORT;
         watch.path = { localAddress, port };
       } catch (error) {
-        this.#options.log.warn({ ...watch.labels, error }, "cannot read the node's addresses for BFD");
+        this.#options.log.warn({ ...watch.labels, error }, "Failed to read the node's addresses for BFD");
       }
     }
     return watch.path && { ...watch.path, address: config.address, timers: watch.user.timers };
@@ -130,7 +130,7 @@ export class BfdMonitor {
     let failure: unknown = "it exited";
     const onDeath = () => {
       const error = `the BFD thread failed: ${BerthError.from(failure).message}`;
-      this.#options.log.error({ error: failure }, "the BFD thread failed and will be restarted");
+      this.#options.log.error({ error: failure }, "BFD thread failed and will be restarted");
       this.#worker = undefined;
       this.#startAt = restartAt;
       for (const watch of this.#watches.values()) this.#setState(watch, false, error);
@@ -173,7 +173,7 @@ export class BfdMonitor {
     if (watch.isUp === isUp) return;
     watch.isUp = isUp;
     bfdSessionUp.set(watch.labels, Number(isUp));
-    this.#options.log.info(watch.labels, `the BFD session is ${isUp ? "up" : "down"}`);
+    this.#options.log.info(watch.labels, `BFD session is ${isUp ? "up" : "down"}`);
     this.#updateWarning(watch);
     this.#options.onChange();
   }
