@@ -1,8 +1,8 @@
 /** UDP sockets with options that node:dgram lacks. */
 import { createSocket, type Socket } from "node:dgram";
-import { addressBytes, write16 } from "./bytes.ts";
+import { write16 } from "./bytes.ts";
+import { ADDRESS_FAMILIES, encodeSockaddr, setOption, setTtlAndZone, TTL_MAX } from "./ip-socket.ts";
 import {
-  AF_INET6,
   checkSyscall,
   errno,
   libc,
@@ -15,20 +15,12 @@ import {
 
 export type UdpSocket = Socket;
 
-const SO_BINDTODEVICE = 25;
 const EADDRINUSE = 98;
 const SOCK_FPROG_BYTES = 16;
-const TTL_MAX = 255;
 /** SKF_NET_OFF: a socket filter reads the IP header at this offset. */
 const IP_HEADER = -0x10_0000;
-/**
- * The offsets are those of the address in the sockaddr, and of the TTL or hop limit in the IP header. The option is
- * IP_TTL or IPV6_UNICAST_HOPS with its level. Node.js's `setTTL` would set IP_TTL in both families here.
- */
-const FAMILIES = {
-  4: { type: "udp4", domain: 2, bytes: 4, addressOffset: 4, ttlOffset: 8, ttlOption: [0, 2] },
-  6: { type: "udp6", domain: AF_INET6, bytes: 16, addressOffset: 8, ttlOffset: 7, ttlOption: [41, 16] },
-} as const;
+/** Where the IP header has the TTL or hop limit. */
+const TTL_OFFSETS = { 4: 8, 6: 7 } as const;
 
 export interface UdpOptions {
   /** A link-local address needs a zone, as in "fe80::1%eth0". */
@@ -42,16 +34,13 @@ export interface UdpOptions {
 /** Opens a socket that sends with TTL 255. Throws BerthError `os`, for example if no port is free. */
 export function openUdpSocket({ address, ports: [first, last], isSingleHop }: UdpOptions): UdpSocket {
   const [host = "", zone] = address.split("%");
-  const { type, domain, bytes, addressOffset, ttlOffset, ttlOption } = FAMILIES[host.includes(":") ? 6 : 4];
-  const fd = checkSyscall("socket", libc.socket(domain, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const family = host.includes(":") ? 6 : 4;
+  const fd = checkSyscall("socket", libc.socket(ADDRESS_FAMILIES[family], SOCK_DGRAM | SOCK_CLOEXEC, 0));
   try {
-    setOption(fd, "TTL", ttlOption, new Uint8Array(Int32Array.of(TTL_MAX).buffer));
-    if (isSingleHop) attachTtlFilter(fd, ttlOffset);
-    if (zone !== undefined) setOption(fd, "SO_BINDTODEVICE", [SOL_SOCKET, SO_BINDTODEVICE], Buffer.from(zone));
-    // The size of a sockaddr_in6. The kernel ignores what follows a sockaddr_in.
-    const sockaddr = new Uint8Array(28);
-    sockaddr[0] = domain;
-    sockaddr.set(addressBytes(host, bytes), addressOffset);
+    // Node.js's `setTTL` would set IP_TTL in both families here.
+    setTtlAndZone(fd, family, zone);
+    if (isSingleHop) attachTtlFilter(fd, TTL_OFFSETS[family]);
+    const sockaddr = encodeSockaddr(family, host);
     for (let port = first; ; port++) {
       write16(sockaddr, 2, port);
       const result = libc.bind(fd, sockaddr, sockaddr.length);
@@ -63,11 +52,7 @@ export function openUdpSocket({ address, ports: [first, last], isSingleHop }: Ud
     libc.close(fd);
     throw thrown;
   }
-  return createSocket(type).bind({ fd });
-}
-
-function setOption(fd: number, name: string, [level, option]: readonly [number, number], value: Uint8Array): void {
-  checkSyscall(`setsockopt(${name})`, libc.setsockopt(fd, level, option, value, value.length));
+  return createSocket(`udp${family}`).bind({ fd });
 }
 
 /** A filter is needed because IP_MINTTL has no effect on UDP. */

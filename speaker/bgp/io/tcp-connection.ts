@@ -1,16 +1,9 @@
 /** One outgoing TCP connection to a router. */
 import { BoundSocket, Socket } from "node:net";
-import { addressBytes } from "../../sockets/bytes.ts";
-import { AF_INET6, checkSyscall, libc, SOL_SOCKET } from "../../sockets/libc.ts";
+import { encodeSockaddr, setOption, setTtlAndZone } from "../../sockets/ip-socket.ts";
 
-const AF_INET = 2;
-const SO_BINDTODEVICE = 25;
 const IPPROTO_TCP = 6;
 const TCP_MD5SIG = 14;
-/** IPPROTO_IP with IP_TTL, and IPPROTO_IPV6 with IPV6_UNICAST_HOPS. */
-const TTL_OPTIONS = { 4: [0, 2], 6: [41, 16] } as const;
-/** Reaches routers several hops away, and satisfies those that check the TTL (RFC 5082). */
-const TTL = 255;
 /** Reading pauses after each full buffer. A flood of routes is thus read at 3 MB/s at most, and blocks nothing else. */
 const READ_BUFFER_BYTES = 16_384;
 const READ_PAUSE_MS = 5;
@@ -110,13 +103,10 @@ function createSocket({ address, password, source }: ConnectionOptions): BoundSo
   const [host = "", zone] = address.split("%");
   const family = host.includes(":") ? 6 : 4;
   const socket = new BoundSocket({ host: source ?? (family === 4 ? "0.0.0.0" : "::") });
-  const setOption = (name: string, level: number, option: number, value: Uint8Array) =>
-    checkSyscall(`setsockopt(${name})`, libc.setsockopt(socket.fd(), level, option, value, value.length));
   try {
-    const [level, option] = TTL_OPTIONS[family];
-    setOption("TTL", level, option, new Uint8Array(Int32Array.of(TTL).buffer));
-    if (zone !== undefined) setOption("SO_BINDTODEVICE", SOL_SOCKET, SO_BINDTODEVICE, new TextEncoder().encode(zone));
-    if (password !== undefined) setOption("TCP_MD5SIG", IPPROTO_TCP, TCP_MD5SIG, encodeMd5Key(family, host, password));
+    setTtlAndZone(socket.fd(), family, zone);
+    if (password !== undefined)
+      setOption(socket.fd(), "TCP_MD5SIG", [IPPROTO_TCP, TCP_MD5SIG], encodeMd5Key(family, host, password));
     return socket;
   } catch (thrown) {
     socket.close();
@@ -127,8 +117,7 @@ function createSocket({ address, password, source }: ConnectionOptions): BoundSo
 /** struct tcp_md5sig: the router's sockaddr in 128 bytes, the key's length at offset 130, and the key at 136. */
 function encodeMd5Key(family: 4 | 6, host: string, password: string): Uint8Array {
   const bytes = Buffer.alloc(216);
-  bytes.writeUInt16LE(family === 4 ? AF_INET : AF_INET6, 0);
-  bytes.set(addressBytes(host, family === 4 ? 4 : 16), family === 4 ? 4 : 8);
+  bytes.set(encodeSockaddr(family, host));
   bytes.writeUInt16LE(password.length, 130);
   bytes.write(password, 136, "latin1");
   return bytes;
