@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, ROUTER_HOSTS } from "./bgp-network.ts";
+import { ALL_NODES, BgpNetwork } from "./bgp-network.ts";
 import { backend, namespace, service } from "./manifests.ts";
 
 const ns = "bgp-bfd";
@@ -47,17 +47,6 @@ async function untilAllUp(): Promise<void> {
   for (const name of ["router", "bird"]) await network.untilPeerStatus(name, { sessions: "3/3", bfd: "3/3" });
 }
 
-/** Returns the changes to the address's route in each router's kernel during `change`. */
-async function routeChangesDuring(change: () => Promise<void>): Promise<readonly string[]> {
-  const monitors = Object.values(ROUTER_HOSTS).map((host) => lab.spawn(host, ["ip", "-oneline", "monitor", "route"]));
-  try {
-    await change();
-  } finally {
-    for (const monitor of monitors) await monitor.stop();
-  }
-  return monitors.flatMap(({ lines }) => lines.filter((line) => addresses.some((address) => line.includes(address))));
-}
-
 test("every node has a BFD session with each router", untilAllUp);
 
 test("CPU load causes no false failure", async () => {
@@ -89,20 +78,19 @@ test("failures from packet loss are counted, and the sessions recover", async ()
 });
 
 test("a rolling update changes no route, and the new speakers resume the BFD sessions", async () => {
-  const changes = await routeChangesDuring(async () => {
+  await network.expectNoRouteChange(addresses, async () => {
     await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
     await berth.ready();
     await untilAllUp();
   });
-  expect(changes).toEqual([]);
 }, 240_000);
 
 test("a pulled cable removes the node's routes", async () => {
-  const changes = await routeChangesDuring(async () => {
+  const changes = await network.routeChanges(addresses, async () => {
     await lab.pullCable("n2");
     await network.untilNextHops(addresses, ["n1", "n3"]);
   });
-  expect(changes).not.toEqual([]);
+  expect([...changes.frr, ...changes.bird]).not.toEqual([]);
   await lab.plugCable("n2");
   await untilAllUp();
 });

@@ -56,10 +56,7 @@ afterAll(async () => {
   await shared.release();
 }, 240_000);
 
-function patchPool(spec: object): Promise<string> {
-  return berth.kubectl("patch", "ippool/routed", "--type=merge", "-p", JSON.stringify({ spec }));
-}
-
+const patchPool = (spec: object) => network.patch("ippool/routed", spec);
 const setRoutes = (...routes: readonly object[]) => patchPool({ bgp: { routes } });
 
 /** Retries `check` until its assertions hold. */
