@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { appDirectory, imageEnvironment, nativeRootFs } from "../../../scripts/image/names.ts";
 import { inNamespace, run, runOrThrow, waitFor } from "../../lab/host/run.ts";
+import { speakerNodeCommand } from "../speaker-node.ts";
 import { type ClusterOptions, INTERFACE, NAMESPACE, NODE, type NodeInterface } from "./cluster.ts";
 
 const NODE_NS = "berth-bench-node";
@@ -183,20 +184,14 @@ export class MeasuredSpeaker {
   }
 }
 
-/** As in deploy/parts/speaker.yaml: root with no capability except NET_RAW, and the same Node.js flags. */
+/** As in deploy/parts/4-speaker.yaml: root with no capability except NET_RAW, and the same Node.js flags. */
 function speakerCommand(kubeconfig: string): string[] {
   const inside = fileURLToPath(new URL("inside.mjs", import.meta.url));
   const flags = ["--node-name", NODE, "--namespace", NAMESPACE, "--kubeconfig", kubeconfig];
   return [
     ...onProcessor(SPEAKER_CPU),
     ...["setpriv", "--bounding-set=-all,+net_raw", "--inh-caps=-all,+net_raw", "--no-new-privs"],
-    ...[
-      join(nativeRootFs, "usr/local/bin/node"),
-      "--optimize-for-size",
-      "--compact-on-every-full-gc",
-      "--max-semi-space-size=1",
-      "--max-old-space-size=192",
-    ],
+    ...speakerNodeCommand(),
     ...["--import", inside, join(nativeRootFs, appDirectory, "speaker.js"), ...flags],
   ];
 }
