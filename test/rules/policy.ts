@@ -163,6 +163,7 @@ export const entryPoints: readonly string[] = [
   "test/conformance/conformance.ts",
   "test/bench/bench.ts",
   "test/bench/responder/{api.ts,inside.mjs}",
+  "test/bench/versus/bare-node.{ts,cjs}",
   "test/bench/burst/{inside,load,ideal}.ts",
   "test/speaker/network/{agent,station,flooder,ping-once,radio-once,uplink-agent,kernel-agent,bgp-agent}.ts",
   "**/fixtures/**",
