@@ -72,6 +72,7 @@ test("the manifest has the expected objects, with the namespace and CRDs before 
     "RoleBinding berth-speaker",
     "Deployment berth-controller",
     "DaemonSet berth-speaker",
+    "PriorityLevelConfiguration berth-speaker",
     "FlowSchema berth-controller",
     "FlowSchema berth-speaker",
   ]);
@@ -198,7 +199,7 @@ const SERVICE_ACCOUNTS_PRECEDENCE = 9_000;
 
 test.each([
   ["berth-controller", "leader-election"],
-  ["berth-speaker", "node-high"],
+  ["berth-speaker", "berth-speaker"],
 ])("the Lease writes of %s get the priority level %s", (name, level) => {
   const { matchingPrecedence, ...spec } = one("FlowSchema", name).spec as unknown as { matchingPrecedence: number };
   expect(matchingPrecedence).toBeLessThan(SERVICE_ACCOUNTS_PRECEDENCE);

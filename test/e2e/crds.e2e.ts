@@ -82,6 +82,21 @@ describe("the API server", () => {
     expect(output).toMatchObject({ code: 0, stdout: field === "bgp" ? "{}" : '{"intervalMs":300,"multiplier":3}' });
   });
 
+  test.each([
+    { account: "berth-speaker", verb: "patch", what: "lease/berth-speaker-n1", level: "berth-speaker" },
+    { account: "berth-speaker", verb: "get", what: "lease/berth-speaker-n1", level: "berth-speaker" },
+    { account: "berth-speaker", verb: "get", what: "leases", level: "workload-low" },
+    { account: "berth-speaker", verb: "get", what: "nodes", level: "workload-low" },
+    { account: "berth-controller", verb: "patch", what: "lease/berth-controller", level: "leader-election" },
+  ])("$verb $what by $account has the priority level $level", async ({ account, verb, what, level }) => {
+    const as = `--as=system:serviceaccount:${berthNamespace}:${account}`;
+    const patch = verb === "patch" ? ["--patch={}", "--dry-run=server"] : [];
+    // At this verbosity, kubectl logs the response headers.
+    const { stderr } = await lab.kubectl([as, "-n", berthNamespace, verb, what, ...patch, "-v=8"]);
+    const lastUid = [...stderr.matchAll(/X-Kubernetes-Pf-Prioritylevel-Uid: ([\w-]+)/gi)].at(-1)?.[1];
+    expect(lastUid).toBe(await berth.kubectl("get", "prioritylevelconfiguration", level, "-ojsonpath={.metadata.uid}"));
+  });
+
   test("kubectl prints the validation error", async () => {
     const wrong = poolCases.find(({ refusal }) => refusal !== undefined);
     const output = await lab.kubectl(["create", "-f", "-"], { input: JSON.stringify(wrong?.object) });

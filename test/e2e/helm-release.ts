@@ -7,7 +7,8 @@ import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { backend, namespace, service } from "./manifests.ts";
 
 /** Everything that an upgrade or a rollback must not recreate. */
-const LASTING_KINDS = "clusterrole,clusterrolebinding,flowschema,serviceaccount,role,rolebinding,deployment,daemonset";
+const LASTING_KINDS =
+  "clusterrole,clusterrolebinding,flowschema,prioritylevelconfiguration,serviceaccount,role,rolebinding,deployment,daemonset";
 
 export class HelmRelease {
   readonly berth: Berth;

@@ -39,7 +39,7 @@ describe("removing Berth", () => {
   async function remove(): Promise<number> {
     const from = performance.now();
     await berth.kubectl("delete", "-f", manifestPath, "--timeout=60s");
-    const left = await berth.kubectl("get", "crd,namespace", "-o", "name");
+    const left = await berth.kubectl("get", "crd,namespace,flowschema,prioritylevelconfiguration", "-o", "name");
     expect(left.split("\n").filter((name) => /berth/.test(name))).toEqual([]);
     return (performance.now() - from) / 1_000;
   }

@@ -1805,9 +1805,28 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL], add: [NET_RAW] }
 ---
-# These FlowSchemas keep Lease renewals from queueing behind other service accounts' requests when the API server is
-# overloaded. A speaker that renews too late is considered failed. Both priority levels are built into Kubernetes, and
-# kubelet Lease renewals also use node-high.
+# These objects keep Lease renewals from queueing behind other requests when the API server is overloaded. A speaker
+# that renews too late is considered failed. Berth's lists, watches and other writes stay in the built-in level
+# workload-low, so they cannot delay a renewal.
+#
+# The speakers have their own priority level, so that they and the kubelets' heartbeats cannot delay each other.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  name: berth-speaker
+  labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
+spec:
+  type: Limited
+  limited:
+    # 46 of a default API server's 600 seats. Other levels may borrow half of them while they are unused, and this
+    # level may borrow theirs.
+    nominalConcurrencyShares: 20
+    lendablePercent: 50
+    limitResponse:
+      type: Queue
+      # All speakers are one user, and so one flow: more queues would add no fairness. Each has one request in flight.
+      queuing: { queues: 1, handSize: 1, queueLengthLimit: 1000 }
+---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -1832,7 +1851,7 @@ metadata:
   name: berth-speaker
   labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
 spec:
-  priorityLevelConfiguration: { name: node-high }
+  priorityLevelConfiguration: { name: berth-speaker }
   matchingPrecedence: 1001
   rules:
     - subjects:
