@@ -75,6 +75,9 @@ speaker:
   metricsPort: 7473
   # Port on 127.0.0.1 for the kubelet's health probes.
   probePort: 17473
+  # How many nodes an update replaces the speaker on at once: a number, or a percentage of the nodes such as 10%. An
+  # update moves no addresses at any setting, so raise it in a large cluster.
+  maxSurge: 1
   extraEnv: []
   resources: {}
   nodeSelector: {}

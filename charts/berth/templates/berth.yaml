@@ -19,6 +19,11 @@
 {{- include "berth.poolsJob" (dict "pod" $object.spec.template "root" $) }}
 {{- end }}
 {{- else if eq $kind "DaemonSet" }}
+{{- $maxSurge := toString $values.speaker.maxSurge }}
+{{- if not (regexMatch "^([1-9][0-9]{0,5}|([1-9][0-9]?|100)%)$" $maxSurge) }}
+{{- fail (printf "speaker.maxSurge: invalid value %q. Use a number of nodes from 1 to 999999, or a percentage from 1%% to 100%%" $maxSurge) }}
+{{- end }}
+{{- $_ := set $object.spec.updateStrategy.rollingUpdate "maxSurge" (ternary $maxSurge (atoi $maxSurge) (hasSuffix "%" $maxSurge)) }}
 {{- $container := first $object.spec.template.spec.containers }}
 {{- range list $container.readinessProbe $container.livenessProbe }}{{ $_ := set .httpGet "port" $values.speaker.probePort }}{{ end }}
 {{- $env := dict

@@ -66,6 +66,8 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "controller.ui=true": ["controller env.BERTH_UI: true"],
   "controller.probeFreeAddresses=false": ["controller env.BERTH_PROBE_FREE_ADDRESSES: false"],
+  "speaker.maxSurge=20": ["speaker spec.updateStrategy.rollingUpdate.maxSurge: 20"],
+  "speaker.maxSurge=10%": ["speaker spec.updateStrategy.rollingUpdate.maxSurge: 10%"],
   "speaker.uplinkCheck=true": ["speaker env.BERTH_UPLINK_CHECK: true"],
   "speaker.announceEvery=86400": ["speaker env.BERTH_ANNOUNCE_EVERY: 86400"],
   "speaker.metricsPort=7474": ["speaker env.BERTH_HEALTH_PORT: 7474"],
@@ -310,6 +312,10 @@ describe("the chart", () => {
     { set: "bgp.passwordSecrets={}", says: ["/bgp/passwordSecrets/0", "pattern"] },
     { set: "namespaceOverride=My_LB", says: ["/namespaceOverride", "My_LB"] },
     { set: "speaker.announceEvery=often", says: ["/speaker/announceEvery", "want integer"] },
+    ...["0", "0%", "101%", "-1", "1.5", "all"].map((value) => ({
+      set: `speaker.maxSurge=${value}`,
+      says: [`speaker.maxSurge: invalid value "${value}"`, "a percentage from 1% to 100%"],
+    })),
     { set: "crds.keep=yes", says: ["/crds/keep", "want boolean"] },
     { set: "image.repository=", says: ["/image/repository", "want 1"] },
   ])("$set is rejected with the key and the expected value", async ({ set, says }) => {
