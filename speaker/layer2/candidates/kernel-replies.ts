@@ -69,7 +69,7 @@ export function findKernelAnsweredAddresses(vips: readonly VirtualIP[], kernel: 
     .sort();
 }
 
-function isAnsweredByKernel(
+export function isAnsweredByKernel(
   vip: VirtualIP,
   { interfaces, local, localRoutes, arpIgnore }: KernelNetworkState,
 ): boolean {

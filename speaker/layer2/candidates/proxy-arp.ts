@@ -10,7 +10,7 @@
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { ProxyArpScope } from "../../../lib/model/speaker-interface.ts";
 import type { Link } from "../../sockets/link.ts";
-import { interfacesForAddress, isInConnectedSubnet } from "./interfaces.ts";
+import { interfacesForAddress, isInConnectedSubnet, type NodeInterface } from "./interfaces.ts";
 import type { ClusterNode } from "./order.ts";
 import { bestRoutes, DEFAULT_NETWORK, parseRoutes } from "./reverse-path.ts";
 import { procRouteNetwork } from "./route-metrics.ts";
@@ -64,18 +64,26 @@ export function findArpProxy(
   ownNode: string,
   nodes: readonly ClusterNode[],
 ): ArpProxy | undefined {
-  if (ip.family !== 4) return undefined;
   for (const { name, speaker } of nodes) {
     // `speaker` is what Berth's agent on the node publishes in its Lease, and `expired` means that the Lease has
     // expired.
     if (name === ownNode || speaker === undefined || speaker.expired) continue;
-    if (speaker.interfaces.every((iface) => iface.proxyArp === undefined)) continue;
-    const proxy = interfacesForAddress(speaker.interfaces, interfaceGlobs, ip).find(
-      (iface) => iface.carrier && iface.proxyArp?.includes(isInConnectedSubnet(iface, ip) ? "subnets" : "others"),
-    );
+    const proxy = findProxyArpInterface(speaker.interfaces, interfaceGlobs, ip);
     if (proxy !== undefined) return { node: name, interface: proxy.name };
   }
   return undefined;
+}
+
+/** The interface on which a node's kernel replies for the address by proxy ARP. */
+export function findProxyArpInterface(
+  interfaces: readonly NodeInterface[],
+  interfaceGlobs: readonly string[],
+  ip: Ip,
+): NodeInterface | undefined {
+  if (ip.family !== 4 || interfaces.every((iface) => iface.proxyArp === undefined)) return undefined;
+  return interfacesForAddress(interfaces, interfaceGlobs, ip).find(
+    (iface) => iface.carrier && iface.proxyArp?.includes(isInConnectedSubnet(iface, ip) ? "subnets" : "others"),
+  );
 }
 
 /** The message for the user, including the remedy. The sysctl key uses slashes because a VLAN's name contains a dot. */
