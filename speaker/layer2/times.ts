@@ -72,6 +72,8 @@ export const TIMES = {
    * share them.
    */
   startupSettleMs: 2_000,
+  /** How long a deselected holder waits for a newly selected speaker, which must first list all Nodes. */
+  joinWaitMs: 10_000,
   /**
    * When a peer announces an address that this node holds, this node rereads the record. It withdraws unless the read
    * shows within this time that it is still the holder.

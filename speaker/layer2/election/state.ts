@@ -29,6 +29,8 @@ export interface Announcing {
    * hands the address over to a better node. If there is none, this node stores the new value and keeps the address.
    */
   readonly lastResort: LastResortRank;
+  /** Since when the pool's node selector has not matched this node; absent while it does. */
+  readonly deselectedMs?: number | undefined;
 }
 
 /** A take-over from a holder that failed or is shutting down. The record still names that holder, at `epoch`. */

@@ -21,9 +21,11 @@ export function runHolderRole(context: ElectionContext): void {
   // `exclusion` is set if this node is no longer a candidate, and says why.
   const { exclusion } = placement.eligibility;
   const next = bestSuccessor(context);
+  trackDeselection(context);
   if (exclusion !== undefined) {
     if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
-    else if (shouldWithdrawWithoutSuccessor(exclusion)) stopAnnouncing(context, "not-candidate");
+    else if (shouldWithdrawWithoutSuccessor(exclusion) && !isWaitingForJoiningNode(context))
+      stopAnnouncing(context, "not-candidate");
   } else if (context.view.handingOverAll) {
     // This node is shutting down and marks its Lease as leaving. Other nodes take over by themselves when they see that
     // mark, so wait a moment before handing over. Without a successor, keep announcing until the process exits.
@@ -34,6 +36,26 @@ export function runHolderRole(context: ElectionContext): void {
     // epoch. The reason "taken-back" says that this node reasserts an address that it already had.
     claimAddress(context, state.announcing, "taken-back");
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
+}
+
+function trackDeselection({ state, placement, now }: ElectionContext): void {
+  const { announcing } = state;
+  const isDeselected = placement.eligibility.exclusion === "node-selector";
+  if (announcing !== undefined && isDeselected !== (announcing.deselectedMs !== undefined))
+    state.announcing = { ...announcing, deselectedMs: isDeselected ? now : undefined };
+}
+
+/**
+ * An edit of a selector or of labels can select nodes whose speakers are outside the layer 2 group. Their Leases are
+ * hidden until they have joined, so a deselected holder waits for them.
+ */
+function isWaitingForJoiningNode(context: ElectionContext): boolean {
+  const sinceMs = context.state.announcing?.deselectedMs;
+  return (
+    sinceMs !== undefined &&
+    context.placement.excluded.some(({ reason }) => reason === "no-speaker" || reason === "speaker-lease-expired") &&
+    !isDueElseWake(context, sinceMs + TIMES.joinWaitMs)
+  );
 }
 
 /**

@@ -111,6 +111,19 @@ describe("no longer a candidate", () => {
     expect(summarise(served).replace(/, Announced=False \w+/, "")).toBe(outcome);
   });
 
+  test.each(["no-speaker", "speaker-lease-expired"] as const)(
+    "a deselected holder waits 10 s for a selected node with %s",
+    (reason) => {
+      const alone = { ...place(""), excluded: [{ node: "b", reason }] };
+      const waiting = next(HOLDING, { place: alone });
+      expect([summarise(waiting), waiting.wakeAt]).toEqual(["answers | ", waiting.now + 10_000]);
+      expect(summarise(next(waiting, { place: place("b"), afterMs: 9_999 }))).toContain("write b@4 from a");
+      expect(summarise(next(waiting, { place: alone, afterMs: 10_000 }))).toMatch(/^silent/);
+      const selectedAgain = next(waiting, { afterMs: 9_000 });
+      expect(summarise(next(selectedAgain, { place: alone, afterMs: 2_000 }))).toMatch(/^answers/);
+    },
+  );
+
   test.each([
     ["gone", true, "c"],
     ["silent", true, "c"],
