@@ -13,8 +13,7 @@ import type { KubeApi } from "../lib/kube/api.ts";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
-import { usesLayer2 } from "../lib/model/bgp/rules.ts";
-import { instanceId, LEASE_EXPIRY_MS, type SpeakerLease } from "../lib/model/speaker-lease.ts";
+import { instanceId, LEASE_EXPIRY_MS } from "../lib/model/speaker-lease.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { startHealthServer } from "../lib/runtime/health.ts";
@@ -30,15 +29,16 @@ import { listDefaultGateways, readRoutes4, readRoutes6 } from "./host/gateways.t
 import { type ProxyMonitor, startProxyMonitor } from "./host/proxy-monitor.ts";
 import { startUplinkMonitor } from "./host/uplink-monitor.ts";
 import { heartbeatEventToInputs } from "./layer2/io/heartbeat-inputs.ts";
+import { Layer2Membership } from "./layer2/io/layer2-membership.ts";
 import { Layer2Speaker } from "./layer2/io/layer2-speaker.ts";
 import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
 import { FramePort } from "./layer2/worker/frame-port.ts";
 import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "./lease/heartbeat-loop.ts";
-import { LeaseOwner } from "./lease/lease-owner.ts";
+import { LeaseOwner, type LeaseOwnerOptions } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
 import { exitImmediately } from "./sockets/libc.ts";
-import { createWatches, type WatchEvent, type Watches } from "./watches.ts";
+import { createWatches, type Watches } from "./watches.ts";
 
 const KERNEL_POLL_MS = 5_000;
 const flags = readSpeakerFlags(process.argv);
@@ -55,8 +55,6 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   const api = createKubeApi({ config, userAgent: "berth-speaker" });
   const frames = new FramePort();
   const common = { api, namespace: options.namespace, node, instance, clock: systemClock, log };
-  // Sets the ownerReference of this node's Lease, so that the Lease is deleted with the Node.
-  const leaseOwner = new LeaseOwner(common);
   const heartbeat = createHeartbeat({
     ...common,
     random: systemRandom,
@@ -79,19 +77,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     relistIfStale: (all) => relistIfStale(all, watches, bgp),
     onReady: () => startHeartbeat(speaker, heartbeat, proxy, options.uplinkCheck, log),
   });
-  const watches = createWatches({
-    api,
-    namespace: options.namespace,
-    deps: { clock: systemClock, random: systemRandom, log },
-    post: (event) => onWatchEvent(event, speaker, bgp),
-    onLogLevel: createLogLevelHandler(log, node),
-    onLease: (name: string, lease: SpeakerLease | undefined) => {
-      speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
-      if (name !== node) return;
-      heartbeat.observeLease(lease);
-      leaseOwner.observeLease(lease);
-    },
-  });
+  const watches = connectWatches(common, speaker, bgp, heartbeat);
   const proxy = startHostMonitors(speaker, bgp, log);
   if (options.announceEvery > 0) setInterval(() => speaker.announceAgain(), options.announceEvery * 1_000);
   handleExits(speaker, bgp, frames, log);
@@ -146,12 +132,43 @@ function handleExits(speaker: Layer2Speaker, bgp: BgpSpeaker, frames: FramePort,
   }, log);
 }
 
-/** Hides a BGP-only address from the layer 2 election, once the holder that it may still have has released it. */
-function onWatchEvent(event: WatchEvent, speaker: Layer2Speaker, bgp: BgpSpeaker): void {
-  bgp.onWatchEvent(event);
-  const isHidden =
-    event.type === "virtual-ip" && event.vip !== undefined && !usesLayer2(event.vip) && !event.vip.holder?.node;
-  speaker.post(isHidden ? { ...event, vip: undefined } : event);
+/** Passes the watches' events to the components. Those for layer 2 go through the group membership. */
+function connectWatches(
+  common: LeaseOwnerOptions & { readonly log: ProgramLogger },
+  speaker: Layer2Speaker,
+  bgp: BgpSpeaker,
+  heartbeat: Heartbeat,
+): Watches {
+  const { node, log } = common;
+  // Sets the ownerReference of this node's Lease, so that the Lease is deleted with the Node.
+  const leaseOwner = new LeaseOwner(common);
+  const membership = new Layer2Membership({
+    node,
+    log,
+    post: (event) => speaker.post(event),
+    readKernel: () => speaker.state,
+    setScope: (scope) => watches.setScope(scope),
+    publish: (isInLayer2) => heartbeat.setInLayer2(isInLayer2),
+  });
+  setInterval(() => membership.poll(), KERNEL_POLL_MS);
+  const watches = createWatches({
+    ...common,
+    deps: { clock: systemClock, random: systemRandom, log },
+    post: (event) => {
+      bgp.onWatchEvent(event);
+      membership.onWatchEvent(event);
+    },
+    onLogLevel: createLogLevelHandler(log, node),
+    onLease: (name, lease) => {
+      speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node: name } });
+      if (name !== node) return;
+      heartbeat.observeLease(lease);
+      leaseOwner.observeLease(lease);
+      if (lease !== undefined) membership.onOwnLease(lease);
+    },
+    onScope: (scope) => membership.onScope(scope),
+  });
+  return watches;
 }
 
 /** Relists the Leases when their watch seems dead, and with `all` the other resources too. */

@@ -2,46 +2,35 @@
  * The API watches of the speaker, Berth's agent on each node. It watches VirtualIPs (one per allocated address), Nodes,
  * Leases and EndpointSlices, parses them as they arrive, and reports each change as a WatchEvent.
  */
-import type { Informer, KubeApi } from "../lib/kube/api.ts";
-import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
+import type { Informer } from "../lib/kube/api.ts";
+import { createInformer } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
 import { parseEndpointSlice, SERVICE_NAME_LABEL } from "../lib/model/endpoint-slice.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
-import { type NextAddresses, parseNextAddresses, readNextAddressesAnnotation } from "../lib/model/next-addresses.ts";
-import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
-import { LEASE_SELECTOR, parseSpeakerLease, type SpeakerLease } from "../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
-import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
+import { type NodeWatchEvent, NodeWatches, type NodeWatchOptions, type WatchScope } from "./node-watches.ts";
 
 /**
- * A change in the cluster. An undefined object has been deleted. `next-addresses` lists the addresses that the
- * controller will allocate next, so that speakers can check that they are unused. `synced` is sent once, when all four
- * watches have their initial list.
+ * A change in the cluster. An undefined object has been deleted. `synced` is sent once, when all four watches have
+ * their initial list.
  */
 export type WatchEvent =
   | { readonly type: "virtual-ip"; readonly name: string; readonly vip: VirtualIP | undefined }
-  /** `NodeObjectInfo` has the fields of a Node that affect announcing, such as its labels and readiness. */
-  | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
+  | NodeWatchEvent
   | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
-  | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
   | { readonly type: "synced" };
 
-export interface WatchOptions {
-  readonly api: KubeApi;
-  /** The namespace of the speakers' Leases. */
-  readonly namespace: string;
-  readonly deps: InformerDeps;
+export interface WatchOptions extends NodeWatchOptions {
   readonly post: (event: WatchEvent) => void;
-  /** Called for each change to a speaker's Lease, including this node's. `lease` is undefined if it was deleted. */
-  readonly onLease: (name: string, lease: SpeakerLease | undefined) => void;
-  /** Called for each change to a Node, with its berth.dev/log-level annotation, or undefined if it has none. */
-  readonly onLogLevel: (node: string, value: string | undefined) => void;
 }
 
 export interface Watches {
+  /** Starts with the scope "own". */
   start(): void;
+  /** Call it only after the event `synced`. It cancels an unfinished change of scope. */
+  setScope(scope: WatchScope): void;
   stop(): void;
   /** Relists everything, after etcd was restored from a backup. */
   relist(): void;
@@ -71,77 +60,17 @@ export function createWatches(options: WatchOptions): Watches {
     },
     deps,
   );
-  const nodes = createInformer(
-    api,
-    {
-      path: apiPath("v1", "nodes"),
-      parse: (raw) => {
-        const node = parseNode(raw);
-        return node && { info: toNodeObjectInfo(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
-      },
-      onChange: (name) => {
-        const node = nodes.get(name);
-        post({ type: "node", name, node: node?.info });
-        options.onLogLevel(name, node?.logLevel);
-      },
-      onSynced,
-    },
-    deps,
-  );
-  const leases = createLeaseInformer(options, onSynced);
+  const nodes = new NodeWatches(options, onSynced);
   const slices = createSliceInformer(options, onSynced);
-  const informers: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "relistIfStale" | "retryNow">[] = [
-    vips,
-    nodes,
-    leases,
-    slices,
-  ];
+  const informers = (): readonly Informer<unknown>[] => [vips, ...nodes.informers, slices];
   return {
-    start: () => informers.forEach((informer) => void informer.start()),
-    stop: () => informers.forEach((informer) => void informer.stop()),
-    relist: () => informers.forEach((informer) => void informer.relist()),
-    relistIfStale: (everything) =>
-      (everything ? informers : [leases]).forEach((informer) => void informer.relistIfStale()),
-    retryNow: () => informers.forEach((informer) => void informer.retryNow()),
+    start: () => informers().forEach((informer) => void informer.start()),
+    setScope: (scope) => nodes.setScope(scope),
+    stop: () => informers().forEach((informer) => void informer.stop()),
+    relist: () => informers().forEach((informer) => void informer.relist()),
+    relistIfStale: (all) => (all ? informers() : [nodes.leases]).forEach((informer) => void informer.relistIfStale()),
+    retryNow: () => informers().forEach((informer) => void informer.retryNow()),
   };
-}
-
-/**
- * Watches the Leases of the speakers and of the controller. Of the controller's Lease, only one string is cached: the
- * annotation that lists the addresses to be allocated next.
- */
-function createLeaseInformer(options: WatchOptions, onSynced: () => void): Informer<SpeakerLease | string> {
-  /** The node of each Lease, needed once the object has been deleted. Bounded by the number of Leases. */
-  const nodeByLease = new Map<string, string>();
-  /**
-   * The controller's last list of the addresses that it will allocate next. Most renewals of its Lease leave it
-   * unchanged.
-   */
-  let lastNextAddresses = "";
-  const leases: Informer<SpeakerLease | string> = createInformer<SpeakerLease | string>(
-    options.api,
-    {
-      path: apiPath("coordination.k8s.io/v1", "leases", { namespace: options.namespace }),
-      query: { labelSelector: LEASE_SELECTOR },
-      parse: (raw) => parseSpeakerLease(raw) ?? readNextAddressesAnnotation(raw),
-      onChange: (key) => {
-        const lease = leases.get(key);
-        if (typeof lease === "string") {
-          if (lease !== lastNextAddresses) options.post({ type: "next-addresses", next: parseNextAddresses(lease) });
-          lastNextAddresses = lease;
-          return;
-        }
-        const node = lease?.node ?? nodeByLease.get(key);
-        if (node === undefined) return;
-        if (lease === undefined) nodeByLease.delete(key);
-        else nodeByLease.set(key, node);
-        options.onLease(node, lease);
-      },
-      onSynced,
-    },
-    options.deps,
-  );
-  return leases;
 }
 
 function createSliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceSummary> {
@@ -158,8 +87,8 @@ function createSliceInformer(options: WatchOptions, onSynced: () => void): Infor
     options.api,
     {
       path: apiPath("discovery.k8s.io/v1", "endpointslices"),
-      // Skip slices that belong to no Service.
-      query: { labelSelector: SERVICE_NAME_LABEL },
+      // Skip slices that belong to no Service, or to a headless one, which cannot have the type LoadBalancer.
+      query: { labelSelector: `${SERVICE_NAME_LABEL},!service.kubernetes.io/headless` },
       parse: (raw) => {
         const slice = parseEndpointSlice(raw);
         return slice && summariseSlice(slice);

@@ -6,6 +6,7 @@ import type { Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
 import { asText, fields, type Json } from "../../lib/model/decode.ts";
+import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
 import {
   LEASE_EXPIRY_MS,
   LEAVING_ANNOTATION,
@@ -20,12 +21,15 @@ export interface LeaseSummary extends RawNodeNetworks {
   readonly leaving: boolean;
   /** The unparsed BgpReport. */
   readonly bgpJson: string | undefined;
+  readonly mayLeaveLayer2: boolean;
+  readonly layer2Label: string | undefined;
 }
 
 export function parseLeaseSummary(raw: Json): LeaseSummary | undefined {
   const networks = parseRawNodeNetworks(raw);
   const spec = fields(fields(raw)["spec"]);
-  const annotations = fields(fields(fields(raw)["metadata"])["annotations"]);
+  const meta = fields(fields(raw)["metadata"]);
+  const annotations = fields(meta["annotations"]);
   return (
     networks && {
       ...networks,
@@ -33,6 +37,8 @@ export function parseLeaseSummary(raw: Json): LeaseSummary | undefined {
       renewTime: asText(spec["renewTime"]) ?? "",
       leaving: annotations[LEAVING_ANNOTATION] === "true",
       bgpJson: asText(annotations[BGP_ANNOTATION]),
+      mayLeaveLayer2: annotations[LAYER2_KEY] === "false",
+      layer2Label: asText(fields(meta["labels"])[LAYER2_KEY]),
     }
   );
 }

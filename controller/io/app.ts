@@ -11,9 +11,10 @@ import type { Random } from "../../lib/runtime/random.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "../leader/leader-loop.ts";
 import { Controller } from "./controller.ts";
+import { Layer2Reconciler } from "./layer2-reconciler.ts";
 import type { Page, PageSource } from "./page.ts";
 import { createWarningSender } from "./warnings.ts";
-import { createWatches, type Watches } from "./watches.ts";
+import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
 
 export interface AppOptions {
   readonly api: KubeApi;
@@ -46,6 +47,7 @@ export class App {
   readonly #loop: Loop;
   readonly #leader: Leader;
   readonly #controller: Controller;
+  readonly #layer2: Layer2Reconciler;
   readonly #page: Page | undefined;
   /** This process is the elected leader. Work starts once the caches have synced too. */
   #elected = false;
@@ -54,29 +56,8 @@ export class App {
   constructor(options: AppOptions) {
     this.#options = options;
     const { api, clock, random, log } = options;
-    const handlers = {
-      onService: (key: string) => this.#controller.onService(key),
-      /** A "vip" is a VirtualIP, the custom resource for one allocated address. */
-      onVip: (name: string) => {
-        this.#controller.onVip(name);
-        this.#page?.onVip(name);
-      },
-      onPool: (name: string) => this.#controller.onPool(name),
-      onNamespace: (name: string) => this.#controller.onNamespace(name),
-      onNode: (name: string) => {
-        options.onLogLevel(name, this.#watches.nodes.get(name)?.logLevel);
-        this.#controller.onNode(name);
-      },
-      onLease: (key: string) => this.#controller.onLease(key),
-      onServiceCidr: () => this.#controller.onServiceCidr(),
-      onBgpPeer: (name: string) => this.#controller.onBgpPeer(name),
-      onSynced: () => {
-        this.#page?.onSynced();
-        this.#startWorkingIfReady();
-      },
-    };
     const isPageEnabled = options.startPage !== undefined;
-    this.#watches = createWatches(api, options.namespace, handlers, { clock, random, log }, isPageEnabled);
+    this.#watches = createWatches(api, options.namespace, this.#handlers(), { clock, random, log }, isPageEnabled);
     this.#loop = createLoop({
       name: "controller",
       concurrency: options.concurrency,
@@ -108,6 +89,8 @@ export class App {
       classLess: options.classLess,
       namespace: options.namespace,
     });
+    const isActive = () => this.#working && this.#leader.isLeading();
+    this.#layer2 = new Layer2Reconciler({ ...options, ...this.#watches, isActive });
     this.#page = options.startPage?.({
       namespace: options.namespace,
       watches: this.#watches,
@@ -138,6 +121,37 @@ export class App {
   notReady(): string | undefined {
     const missing = this.#watches.missing();
     return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
+  }
+
+  #handlers(): WatchHandlers {
+    return {
+      onService: (key) => this.#controller.onService(key),
+      /** A "vip" is a VirtualIP, the custom resource for one allocated address. */
+      onVip: (name) => {
+        this.#controller.onVip(name);
+        this.#page?.onVip(name);
+      },
+      onPool: (name) => {
+        this.#controller.onPool(name);
+        this.#layer2.onPool();
+      },
+      onNamespace: (name) => this.#controller.onNamespace(name),
+      onNode: (name) => {
+        this.#options.onLogLevel(name, this.#watches.nodes.get(name)?.logLevel);
+        this.#controller.onNode(name);
+        this.#layer2.onNode(name);
+      },
+      onLease: (key) => {
+        this.#controller.onLease(key);
+        this.#layer2.onLease(key);
+      },
+      onServiceCidr: () => this.#controller.onServiceCidr(),
+      onBgpPeer: (name) => this.#controller.onBgpPeer(name),
+      onSynced: () => {
+        this.#page?.onSynced();
+        this.#startWorkingIfReady();
+      },
+    };
   }
 
   #onLeaderEvent(event: LeaderEvent): void {
@@ -182,6 +196,7 @@ export class App {
     );
     // Builds the allocation state from the caches and starts reconciling. `end` discards that state.
     this.#controller.begin();
+    this.#layer2.sweep();
   }
 
   #stopWorking(): void {
@@ -194,6 +209,7 @@ export class App {
     const scheduler = this.#options.scheduler ?? systemScheduler;
     scheduler.after(SWEEP_INTERVAL_MS, () => {
       this.#controller.sweep();
+      this.#layer2.sweep();
       this.#scheduleSweep();
     });
   }

@@ -1,6 +1,6 @@
 import { parseConditions } from "./conditions.ts";
-import { asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
-import type { ObjectMeta } from "./meta.ts";
+import { asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
+import type { Labels, ObjectMeta } from "./meta.ts";
 
 /** Marks a Node that load balancers should not use (KEP-1143). Installers set it on control plane nodes. */
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
@@ -73,6 +73,7 @@ export interface NodeAddressList {
   /** status.addresses without their types. Includes host names. */
   readonly addresses: readonly string[];
   readonly podCIDRs: readonly string[];
+  readonly labels: Labels;
   /** The value of the annotation berth.dev/log-level. */
   readonly logLevel: string | undefined;
 }
@@ -86,6 +87,7 @@ export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
     name,
     addresses: addresses.flatMap((item) => asText(fields(item)["address"]) ?? []),
     podCIDRs: texts(fields(fields(raw)["spec"])["podCIDRs"]),
+    labels: textMap(meta["labels"]),
     logLevel: asText(fields(meta["annotations"])[LOG_LEVEL_ANNOTATION]),
   };
 }

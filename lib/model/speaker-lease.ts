@@ -12,7 +12,8 @@ import { type Family, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { BGP_ANNOTATION } from "./bgp/report.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
-import type { ObjectMeta } from "./meta.ts";
+import { LAYER2_KEY } from "./layer2-group.ts";
+import type { Labels, ObjectMeta } from "./meta.ts";
 import {
   INTERFACES_MAX,
   LINK_NAME,
@@ -138,6 +139,8 @@ export interface SpeakerNodeInfo {
   readonly foreignHosts?: ForeignHosts | undefined;
   /** The serialised BgpReport. Speakers do not read each other's. Absent while the cluster does not use BGP. */
   readonly bgpReport?: string | undefined;
+  /** Whether the speaker is in the layer 2 group. It is written as a label, and read with `isInLayer2`. */
+  readonly isInLayer2?: boolean | undefined;
 }
 
 export interface SpeakerLease {
@@ -241,6 +244,15 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
   };
 }
 
+/** The labels that a speaker sets on its Lease. */
+export function nodeInfoLabels({ isInLayer2 }: SpeakerNodeInfo): Labels {
+  return isInLayer2 === undefined ? {} : { [LAYER2_KEY]: String(isInLayer2) };
+}
+
+export function hasNodeInfoLabels({ meta }: SpeakerLease, nodeInfo: SpeakerNodeInfo): boolean {
+  return Object.entries(nodeInfoLabels(nodeInfo)).every(([key, value]) => meta.labels[key] === value);
+}
+
 /** Serialises the whole Lease, as the API server would return it. Empty lifecycle annotations are omitted. */
 export function serializeSpeakerLease(lease: SpeakerLease): Json {
   const lifecycleAnnotations = {
@@ -257,7 +269,7 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
       namespace: lease.meta.namespace,
       ...(lease.meta.uid === "" ? {} : { uid: lease.meta.uid }),
       ...(lease.meta.resourceVersion === "" ? {} : { resourceVersion: lease.meta.resourceVersion }),
-      labels: { ...lease.meta.labels, [COMPONENT_LABEL]: SPEAKER_COMPONENT },
+      labels: { ...lease.meta.labels, ...nodeInfoLabels(lease.nodeInfo), [COMPONENT_LABEL]: SPEAKER_COMPONENT },
       annotations: { ...nodeInfoAnnotations(lease.nodeInfo), ...Object.fromEntries(nonEmpty) },
     },
     spec: {

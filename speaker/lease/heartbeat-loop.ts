@@ -51,6 +51,8 @@ export interface Heartbeat {
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   /** Sets the serialised BgpReport, which is published with the node info. */
   setBgpReport(report: string): void;
+  /** Sets whether the speaker is in the layer 2 group, which is published with the node info. */
+  setInLayer2(isInLayer2: boolean): void;
   /**
    * Begins shutdown: passes the Lease to a waiting process on this node, or else marks the Lease to tell other nodes
    * that this speaker is shutting down.
@@ -79,6 +81,7 @@ class HeartbeatLoop implements Heartbeat {
   #state: HeartbeatState;
   #nodeInfo: SpeakerNodeInfo | undefined;
   #bgpReport: string | undefined;
+  #isInLayer2: boolean | undefined;
 
   constructor(options: HeartbeatOptions) {
     this.#options = options;
@@ -103,10 +106,15 @@ class HeartbeatLoop implements Heartbeat {
   }
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void {
     this.#nodeInfo = nodeInfo;
-    this.#inbox.enqueue({ type: "node-info", nodeInfo: { ...nodeInfo, bgpReport: this.#bgpReport } });
+    const complete = { ...nodeInfo, bgpReport: this.#bgpReport, isInLayer2: this.#isInLayer2 };
+    this.#inbox.enqueue({ type: "node-info", nodeInfo: complete });
   }
   setBgpReport(report: string): void {
     this.#bgpReport = report;
+    if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
+  }
+  setInLayer2(isInLayer2: boolean): void {
+    this.#isInLayer2 = isInLayer2;
     if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
   }
   shutdown(): void {

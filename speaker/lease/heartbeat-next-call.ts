@@ -7,6 +7,7 @@
  * it on shutdown. The "node info" is the node's interfaces and health, published in other annotations.
  */
 import {
+  hasNodeInfoLabels,
   isSamePod,
   nodeInfoAnnotations,
   type SpeakerLease,
@@ -47,9 +48,10 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
 export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
   if (state.nodeInfo === undefined) return undefined;
   const { nodeInfo, lease } = state;
-  const isPublished = Object.entries(nodeInfoAnnotations(nodeInfo)).every(
-    ([key, value]) => lease?.meta.annotations[key] === value,
-  );
+  const isPublished =
+    lease !== undefined &&
+    hasNodeInfoLabels(lease, nodeInfo) &&
+    Object.entries(nodeInfoAnnotations(nodeInfo)).every(([key, value]) => lease.meta.annotations[key] === value);
   return isPublished ? undefined : nodeInfo;
 }
 

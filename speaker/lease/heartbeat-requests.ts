@@ -14,9 +14,11 @@ import type { Json } from "../../lib/model/decode.ts";
 import {
   COMPONENT_LABEL,
   FENCED_BY_ANNOTATION,
+  hasNodeInfoLabels,
   LEAVING_ANNOTATION,
   NEXT_INSTANCE_ANNOTATION,
   nodeInfoAnnotations,
+  nodeInfoLabels,
   PREVIOUS_INSTANCE_ANNOTATION,
   SPEAKER_COMPONENT,
   type SpeakerLease,
@@ -130,7 +132,7 @@ function takeOverPatch(call: Extract<LeaseCall, { type: "take" }>, context: Leas
   const time = microTime(context.wallMs);
   return [
     { op: "test", path: "/metadata/resourceVersion", value: meta.resourceVersion },
-    { op: "add", path: "/metadata/labels", value: { ...meta.labels, [COMPONENT_LABEL]: SPEAKER_COMPONENT } },
+    { op: "add", path: "/metadata/labels", value: leaseLabels(call.from, call.nodeInfo) },
     { op: "add", path: "/metadata/annotations", value: annotations },
     { op: "add", path: "/spec/holderIdentity", value: context.instance },
     { op: "add", path: "/spec/acquireTime", value: time },
@@ -150,6 +152,8 @@ function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: Leas
     for (const [key, value] of Object.entries(nodeInfoAnnotations(nodeInfo))) {
       operations.push({ op: "add", path: annotationPath(key), value });
     }
+    if (!hasNodeInfoLabels(from, nodeInfo))
+      operations.push({ op: "add", path: "/metadata/labels", value: leaseLabels(from, nodeInfo) });
   }
   if (leaving) operations.push({ op: "add", path: annotationPath(LEAVING_ANNOTATION), value: "true" });
   else if (LEAVING_ANNOTATION in from.meta.annotations) {
@@ -188,6 +192,10 @@ function handOverPatch(
     operations.push({ op: "remove", path: annotationPath(LEAVING_ANNOTATION) });
   }
   return operations;
+}
+
+function leaseLabels({ meta }: SpeakerLease, nodeInfo: SpeakerLease["nodeInfo"]): Json {
+  return { ...meta.labels, ...nodeInfoLabels(nodeInfo), [COMPONENT_LABEL]: SPEAKER_COMPONENT };
 }
 
 function testHolderIdentity(context: LeaseContext): readonly PatchOperation[] {

@@ -10,8 +10,8 @@ test("a staleness check relists Leases or everything, except lists in progress; 
   const time = new FakeTime();
   const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };
   const watches = createWatches({
-    ...{ api, namespace: "berth", deps },
-    ...{ post: () => {}, onLease: () => {}, onLogLevel: () => {} },
+    ...{ api, node: "n1", namespace: "berth", deps },
+    ...{ post: () => {}, onLease: () => {}, onLogLevel: () => {}, onScope: () => {} },
   });
   const lists = (): readonly string[] => {
     const made = api.calls.splice(0).map(({ path }) => path.slice(path.lastIndexOf("/") + 1));

@@ -1,0 +1,128 @@
+/**
+ * Annotates the Leases of the speakers that may leave the layer 2 group (see lib/model/layer2-group.ts). It has its own
+ * work queue, so that a thousand such writes do not delay Services. The keys are `plan`, `node:NAME` for a
+ * Lease's annotation, and `label:NAME` for its label too.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import type { IPPool } from "../../lib/model/ip-pool.ts";
+import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
+import { LEASE_EXPIRY_MS, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import type { LeaseSummary } from "../bgp/reports.ts";
+import { type GroupCandidate, planLayer2Group } from "../pools/layer2-group.ts";
+import type { Cache } from "./watches.ts";
+import { ignoreNotFound } from "./writes.ts";
+
+export interface Layer2ReconcilerDeps {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** The namespace of the speakers' Leases. */
+  readonly namespace: string;
+  readonly leases: Cache<LeaseSummary>;
+  readonly nodes: Cache<NodeAddressList>;
+  readonly pools: Cache<IPPool>;
+  /** This process is the leader, and its caches have synced. */
+  isActive(): boolean;
+}
+
+export class Layer2Reconciler {
+  readonly #deps: Layer2ReconcilerDeps;
+  readonly #loop: Loop;
+  /** By node, the last renewal and when this process saw it. Bounded by the number of Leases. */
+  readonly #renewals = new Map<string, { readonly renewTime: string; readonly seenMs: number }>();
+  /** By node, the input of the last plan. */
+  #planned = new Map<string, GroupCandidate>();
+  #group: ReadonlySet<string> = new Set();
+
+  constructor(deps: Layer2ReconcilerDeps) {
+    this.#deps = deps;
+    const { clock, random, log } = deps;
+    const reconcile = (key: string) => this.#reconcile(key);
+    this.#loop = createLoop({ name: "layer2", concurrency: 4, reconcile, clock, random, log });
+    this.#loop.start();
+  }
+
+  onPool(): void {
+    this.#loop.add("plan");
+  }
+
+  onNode(name: string): void {
+    const lease = this.#leaseOf(name);
+    if (!isDeepStrictEqual(lease && this.#candidate(lease), this.#planned.get(name))) this.#loop.add("plan");
+  }
+
+  /** `key` is the Lease's `namespace/name`. */
+  onLease(key: string): void {
+    const node = key.slice(`${this.#deps.namespace}/${speakerLeaseName("")}`.length);
+    const renewTime = this.#leaseOf(node)?.renewTime;
+    if (renewTime === undefined) this.#renewals.delete(node);
+    else if (renewTime !== this.#renewals.get(node)?.renewTime)
+      this.#renewals.set(node, { renewTime, seenMs: this.#deps.clock.monotonicMs() });
+    this.onNode(node);
+  }
+
+  /**
+   * Call it on becoming leader and then regularly, to notice expired Leases and stale labels. A speaker normally updates
+   * its own label, but one from before the group, which runs after a rollback, does not.
+   */
+  sweep(): void {
+    this.#loop.add("plan");
+    for (const { node, layer2Label } of this.#deps.leases.list())
+      if (layer2Label === "false") this.#loop.add(`label:${node}`);
+  }
+
+  async #reconcile(key: string): Promise<Outcome> {
+    if (!this.#deps.isActive()) return DONE;
+    if (key === "plan") this.#plan();
+    else await this.#updateLease(key.slice(key.indexOf(":") + 1), key.startsWith("label:"));
+    return DONE;
+  }
+
+  #plan(): void {
+    const { leases, pools } = this.#deps;
+    const speakers = leases.list().map((lease) => this.#candidate(lease));
+    this.#planned = new Map(speakers.map((speaker) => [speaker.node, speaker]));
+    this.#group = planLayer2Group(pools.list(), speakers);
+    for (const { node, mayLeave } of speakers) if (mayLeave === this.#group.has(node)) this.#loop.add(`node:${node}`);
+  }
+
+  async #updateLease(node: string, checksLabel: boolean): Promise<void> {
+    const { api, namespace, log } = this.#deps;
+    const lease = this.#leaseOf(node);
+    if (lease === undefined || !this.#planned.has(node)) return;
+    const isNeeded = this.#group.has(node);
+    const hasStaleLabel = checksLabel && isNeeded && lease.layer2Label === "false";
+    if (lease.mayLeaveLayer2 !== isNeeded && !hasStaleLabel) return;
+    const metadata = {
+      annotations: { [LAYER2_KEY]: isNeeded ? null : "false" },
+      ...(hasStaleLabel ? { labels: { [LAYER2_KEY]: null } } : {}),
+    };
+    const path = apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
+    await ignoreNotFound(api.patch(path, "merge", { metadata }));
+    log.info({ node }, isNeeded ? "Layer 2 pools need the node's speaker" : "No layer 2 pool needs the node's speaker");
+  }
+
+  #leaseOf(node: string): LeaseSummary | undefined {
+    return this.#deps.leases.get(`${this.#deps.namespace}/${speakerLeaseName(node)}`);
+  }
+
+  #candidate({ node, instance, leaving, interfacesJson, mayLeaveLayer2, layer2Label }: LeaseSummary): GroupCandidate {
+    const isFresh = this.#deps.clock.monotonicMs() < (this.#renewals.get(node)?.seenMs ?? 0) + LEASE_EXPIRY_MS;
+    return {
+      node,
+      labels: this.#deps.nodes.get(node)?.labels ?? {},
+      isLive: isFresh && instance !== "" && !leaving,
+      mayLeave: mayLeaveLayer2,
+      isOlderVersion: layer2Label === undefined,
+      interfacesJson,
+    };
+  }
+}
