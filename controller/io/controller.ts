@@ -255,8 +255,7 @@ export class Controller {
     if (!this.#executorDeps.isLeader()) return DONE;
     const colon = key.indexOf(":");
     const name = key.slice(colon + 1);
-    // Known defect: the key "freed" has no colon, so it reaches the default case and retries every pending Service.
-    switch (key.slice(0, Math.max(colon, 0))) {
+    switch (colon < 0 ? key : key.slice(0, colon)) {
       case "service":
         return this.#reconcileService(name).finally(() => this.#enqueueServices(this.#vipLocks.release(name)));
       case "vip":

@@ -165,6 +165,21 @@ describe("controller", () => {
     expect(queue).toContain("freed");
   });
 
+  test("retries the 16 oldest pending Services when an address is freed, and all when a pool changes", async () => {
+    const annotations = { "berth.dev/pool": "missing" };
+    const names = Array.from({ length: 40 }, (_, index) => `s${index + 10}`);
+    const services = names.map((name) => serviceOf(name, { annotations }));
+    const { controller, queue } = build(services, [], notFound);
+    const keys = names.map((name) => `service:default/${name}`);
+    controller.begin();
+    for (const key of keys) await controller.reconcile(key);
+    queue.length = 0;
+    await controller.reconcile("freed");
+    expect(queue.splice(0)).toEqual(keys.slice(0, 16));
+    await controller.reconcile("waiting");
+    expect(queue).toEqual(keys);
+  });
+
   test("does nothing before or after it leads", async () => {
     const { controller, calls, queue, leader } = build([old], []);
     controller.onService("default/old");
