@@ -19,6 +19,7 @@ import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
 import { soakFigure } from "./soak/soak.ts";
 import { deleteFigure } from "./unannounced-services.ts";
+import { measureVersus, versusNames } from "./versus/measure.ts";
 
 /** Needs neither root nor a cluster. */
 const ALLOCATIONS: readonly (readonly [string, OtherPools])[] = [
@@ -37,6 +38,7 @@ const allNames: readonly string[] = [
   ...burstNames,
   ...figures.map(({ name }) => name),
   ...bgpNames,
+  ...versusNames,
 ];
 
 async function main(only: string): Promise<void> {
@@ -56,6 +58,7 @@ async function main(only: string): Promise<void> {
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureBgp(chosen);
+  await measureVersus(chosen);
 }
 
 async function measureInLab(wanted: readonly Figure[], wantsStart: boolean): Promise<void> {

@@ -24,7 +24,7 @@ export class Connection {
   }
 
   /** Rejects unless the response is a success. The response body is ignored. */
-  async write(method: "POST" | "PATCH", path: string, contentType: string, body: unknown): Promise<void> {
+  async write(method: "POST" | "PATCH" | "DELETE", path: string, contentType: string, body: unknown): Promise<void> {
     const text = JSON.stringify(body);
     const length = String(Buffer.byteLength(text));
     const answer = await this.#send(method, path, { "content-type": contentType, "content-length": length }, text);

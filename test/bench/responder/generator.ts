@@ -28,10 +28,10 @@ export interface GeneratorOptions {
 
 /** Runs the request generator in test/bench/generator. It is built once and cached outside the clone. */
 export class Generator {
-  readonly #path: string;
+  readonly path: string;
 
   private constructor(path: string) {
-    this.#path = path;
+    this.path = path;
   }
 
   static async build(): Promise<Generator> {
@@ -42,7 +42,7 @@ export class Generator {
   async ask({ asked, addresses, inFlight, forMs }: GeneratorOptions): Promise<GeneratorReport> {
     const first = asked === "kernel" ? KERNEL_ADDRESS : FIRST[asked === "arp" ? 4 : 6];
     const argv = [
-      this.#path,
+      this.path,
       ...[
         "-interface",
         asked === "kernel" ? "eth1" : "eth0",

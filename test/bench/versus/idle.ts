@@ -1,0 +1,37 @@
+/** The CPU and memory of new processes, while one Service is announced and nothing changes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { cpuSeconds } from "../cpu-time.ts";
+import { memoryOfProcess } from "../memory.ts";
+import type { VersusFixture } from "./fixture.ts";
+import type { Figures } from "./table.ts";
+
+const SETTLE_MS = 20_000;
+/** CPU time is counted in ticks of 10 ms, so the resolution is a quarter of a millicore. */
+const WINDOW_MS = 40_000;
+
+async function millicoresOf(pids: readonly number[]): Promise<readonly number[]> {
+  const startedAt = performance.now();
+  const before = pids.map(cpuSeconds);
+  await sleep(WINDOW_MS);
+  const seconds = (performance.now() - startedAt) / 1_000;
+  return pids.map((pid, index) => ((cpuSeconds(pid) - (before[index] ?? Number.NaN)) / seconds) * 1_000);
+}
+
+/** Each process is one sample. Berth has two controller replicas and MetalLB one, so their values are added up. */
+export function measureIdle(fixture: VersusFixture): Promise<Figures> {
+  return fixture.withService({}, async () => {
+    const [speakers, controllers] = [await fixture.pids("speaker"), await fixture.pids("controller")];
+    await sleep(SETTLE_MS);
+    const [speakerCpu, controllerCpu] = await Promise.all([millicoresOf(speakers), millicoresOf(controllers)]);
+    const [speaker, controller] = [speakers.map(memoryOfProcess), controllers.map(memoryOfProcess)];
+    const total = (values: readonly number[]) => ({ samples: [values.reduce((sum, value) => sum + value, 0)] });
+    return {
+      "idle/speaker/cpu": { samples: speakerCpu },
+      "idle/speaker/anonymous": { samples: speaker.map(({ anon }) => anon) },
+      "idle/speaker/resident": { samples: speaker.map(({ rss }) => rss) },
+      "idle/controller/cpu": total(controllerCpu),
+      "idle/controller/anonymous": total(controller.map(({ anon }) => anon)),
+      "idle/controller/resident": total(controller.map(({ rss }) => rss)),
+    };
+  });
+}

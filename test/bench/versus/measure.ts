@@ -1,0 +1,76 @@
+/**
+ * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API server.
+ * The JSON lines are followed by a Markdown table, on standard error.
+ */
+import { Berth, manifestPath } from "../../e2e/berth.ts";
+import { backend } from "../../e2e/manifests.ts";
+import { prepareMetallb } from "../../lab/addons/metallb.ts";
+import { startLab } from "../../lab/lab.ts";
+import { Connection } from "../burst/connection.ts";
+import { formatFigure, type Measurement } from "../figures.ts";
+import { Generator } from "../responder/generator.ts";
+import { measureBareNode } from "./bare-node.ts";
+import { BACKEND, VersusFixture } from "./fixture.ts";
+import { measureIdle } from "./idle.ts";
+import { measureManyServices } from "./many-services.ts";
+import { measureCable, measureFirstReply } from "./one-service.ts";
+import { berthProduct, metallbProduct } from "./products.ts";
+import { type FigureName, type Figures, formatTable, ROWS } from "./table.ts";
+
+interface Part {
+  readonly names: readonly string[];
+  measure(fixture: VersusFixture): Promise<Figures>;
+}
+
+const IDLE = "versus/idle";
+/** In order: the processes must be new for the idle figures, and a pulled cable disturbs their watches for a while. */
+const PARTS: readonly Part[] = [
+  { names: [IDLE], measure: measureIdle },
+  { names: ["versus/first-reply"], measure: measureFirstReply },
+  { names: ["versus/create", "versus/delete"], measure: measureManyServices },
+  { names: ["versus/cable"], measure: measureCable },
+];
+
+export const versusNames: readonly string[] = PARTS.flatMap(({ names }) => names);
+
+async function measureProduct(fixture: VersusFixture, parts: readonly Part[]): Promise<Figures> {
+  const { berth, product } = fixture;
+  await product.install(berth);
+  const all: Figures = {};
+  for (const { names, measure } of parts) {
+    console.error(`bench: ${names.join(", ")}: ${product.name}`);
+    const figures = await measure(fixture);
+    for (const [name, measurement] of Object.entries(figures) as [FigureName, Measurement][])
+      console.log(formatFigure({ name: `versus/${name}/${product.name}`, unit: ROWS[name].unit, ...measurement }));
+    Object.assign(all, figures);
+  }
+  return all;
+}
+
+async function measureBaselineMiB(): Promise<number> {
+  const { anonymousMiB } = await measureBareNode();
+  console.log(formatFigure({ name: `${IDLE}/bare-node`, unit: "MiB", samples: [anonymousMiB] }));
+  return anonymousMiB;
+}
+
+export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> {
+  const parts = PARTS.filter(({ names }) => names.some((name) => chosen.has(name)));
+  if (parts.length === 0) return;
+  // Compile first, so that it does not disturb a measurement.
+  await prepareMetallb();
+  await Generator.build();
+  const [lab, bareNodeMiB] = await Promise.all([startLab(), chosen.has(IDLE) ? measureBaselineMiB() : Number.NaN]);
+  try {
+    const berth = new Berth(lab);
+    const api = new Connection(lab.kubeconfigPath, 1);
+    const nodes = lab.nodes.map(({ name }) => name);
+    await berth.apply(backend(BACKEND, nodes));
+    await berth.rollout(BACKEND);
+    const ours = await measureProduct(new VersusFixture(berth, berthProduct, api), parts);
+    await berth.kubectl("delete", "-f", manifestPath, "--timeout=120s");
+    const theirs = await measureProduct(new VersusFixture(berth, metallbProduct, api), parts);
+    console.error(formatTable(ours, theirs, bareNodeMiB));
+  } finally {
+    await lab.stop();
+  }
+}
