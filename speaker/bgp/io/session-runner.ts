@@ -26,11 +26,17 @@ import { readInterfaceAddresses } from "./interface-addresses.ts";
 import { announcedRoutes, messages, removeSessionMetrics, sessionDowns, sessionUp } from "./metrics.ts";
 import { TcpConnection } from "./tcp-connection.ts";
 
+/**
+ * BFD normally starts once BGP is established. FRR recreates its BFD session at that moment, and both sides would take
+ * that for a failure if BFD were already up. A router in strict mode waits for BFD, so this connection also starts it.
+ */
+const CONNECTION_THAT_STARTS_BFD = 3;
+
 export interface RunnerOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Called when `status` has changed. */
+  /** Called when `status` or `bfdSource` has changed. */
   readonly onChange: () => void;
 }
 
@@ -44,7 +50,9 @@ export class SessionRunner {
   #status: SessionStatus;
   #addresses: readonly InterfaceAddress[] = [];
   #connection: TcpConnection | undefined;
+  #connectionCount = 0;
   #localAddress = "";
+  #bfdSource = "";
   #closed: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -62,9 +70,9 @@ export class SessionRunner {
     return this.#status;
   }
 
-  /** The source address of the latest connection, with a zone if it is link-local; "" before the first. */
-  get localAddress(): string {
-    return this.#localAddress;
+  /** The source address for BFD, with a zone if it is link-local; "" until BFD should start. */
+  get bfdSource(): string {
+    return this.#bfdSource;
   }
 
   setRoutes(routes: Routes): void {
@@ -89,13 +97,18 @@ export class SessionRunner {
     const { effects, wakeAt } = stepSession(this.#state, input, now);
     this.#timer.set(wakeAt, now);
     for (const effect of effects) this.#run(effect);
-    if (!this.#isStopped) this.#updateStatus();
+    if (this.#isStopped) return;
+    this.#updateStatus();
+    this.#updateBfdSource();
   }
 
   #run(effect: SessionEffect): void {
     switch (effect.type) {
       case "connect":
-        this.#connect(this.config.password, () => this.#updateLocalAddresses());
+        this.#connect(this.config.password, () => {
+          this.#connectionCount++;
+          this.#updateLocalAddresses();
+        });
         break;
       case "probe":
         this.#connect(undefined, () => this.#step({ type: "probe-opened" }));
@@ -193,6 +206,13 @@ export class SessionRunner {
       if (message === "") this.#options.log.info(this.#labels, text);
       else this.#options.log.warn({ ...this.#labels, reason }, `${text}: ${message}`);
     }
+    this.#options.onChange();
+  }
+
+  #updateBfdSource(): void {
+    const shouldRun = this.#status.isEstablished || this.#connectionCount >= CONNECTION_THAT_STARTS_BFD;
+    if (!shouldRun || this.#bfdSource === this.#localAddress) return;
+    this.#bfdSource = this.#localAddress;
     this.#options.onChange();
   }
 

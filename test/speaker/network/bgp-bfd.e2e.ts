@@ -162,6 +162,16 @@ test.concurrent("BGP stays up while the port is taken, and when the thread dies"
   expect(router.sessionDrops).toBe(0);
 });
 
+test.concurrent("while the router rejects BGP, BFD starts only with the third connection", async () => {
+  const { router, engine } = await setUp("frr", { neighbour: "192.0.2.1" });
+  await router.command("configure\nrouter bgp\nneighbor nodes shutdown");
+  await engine.command({ configure: [{ config: configOf("192.0.2.9"), bfd: BFD }] });
+  await eventually(async () => expect(await engine.command()).toMatchObject({ threads: 1 }), 20_000);
+  const { metrics = "" } = (await engine.command()) ?? {};
+  expect(Number(/direction="sent",type="open"} (\d+)/.exec(metrics)?.[1])).toBeGreaterThanOrEqual(3);
+  expect(engine.history.at(-1)).toMatchObject({ isEstablished: false });
+});
+
 // FRR 8.4 and BIRD 2.0 take the node's AdminDown for a failure, so the other order resets the BGP session once.
 test.concurrent("IPv6: BGP stays up when FRR shuts BFD down and the node then removes it", async () => {
   const { router, engine, untilRouterShows } = await setUp("frr", { neighbour: "2001:db8::1" });

@@ -30,7 +30,7 @@ export interface BfdUser {
 interface Watch {
   user: BfdUser;
   readonly labels: { readonly peer: string; readonly address: string };
-  /** Unknown until BGP has connected. */
+  /** Unknown until the runner has a `bfdSource`. */
   path?: Pick<BfdTarget, "localAddress" | "port">;
   isUp: boolean;
   error?: string | undefined;
@@ -75,7 +75,7 @@ export class BfdMonitor {
     this.sync();
   }
 
-  /** Call it when a BGP session may have connected. */
+  /** Call it when a runner's `bfdSource` may have changed. */
   sync(): void {
     const targets = [...this.#watches.values()].flatMap((watch) => this.#targetOf(watch) ?? []);
     if (isDeepStrictEqual(targets, this.#targets)) return;
@@ -105,7 +105,7 @@ export class BfdMonitor {
   }
 
   #targetOf(watch: Watch): BfdTarget | undefined {
-    const { localAddress, config } = watch.user.runner;
+    const { bfdSource: localAddress, config } = watch.user.runner;
     if (localAddress !== "" && localAddress !== watch.path?.localAddress) {
       try {
         const port = isOnLink(config.address, localAddress) ? SINGLE_HOP_PORT : MULTIHOP_PORT;
