@@ -140,7 +140,9 @@ test.concurrent("a link-local session comes up again after its interface was rec
   await engine.command({ configure: [{ config: configOf("fe80::9%eth0"), bfd: BFD }] });
   await engine.until(UP);
   run(`ip -n ${network.node} link del eth0`);
-  await engine.until({ isEstablished: false, reason: "BFDDown", isBfdUp: false });
+  // The next connection attempt replaces this reason after a second.
+  const down = expect.objectContaining({ isEstablished: false, reason: "BFDDown", isBfdUp: false });
+  await eventually(() => expect(engine.history).toContainEqual(down), 20_000);
   network.createLink();
   await engine.until(UP);
 });

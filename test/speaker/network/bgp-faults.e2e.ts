@@ -14,7 +14,7 @@ beforeAll(async () => {
   buildNamespaces();
   routers = new NamespaceProcess(CLIENT_NS, "test/speaker/network/fixtures/bgp-faulty-router.ts", []);
   engine = new EngineProcess(NODE_NS);
-  await routers.waitFor(({ name }) => name === "ready");
+  await Promise.all([routers.waitFor(({ name }) => name === "ready", 0, 30_000), engine.metrics()]);
 });
 
 afterAll(async () => {

@@ -29,7 +29,7 @@ export class EngineProcess extends NamespaceProcess<BgpAgentMessage> {
   async metrics(): Promise<string> {
     const from = this.messages.length;
     this.#command({ metrics: true });
-    return (await this.waitFor(({ metrics }) => metrics !== undefined, from)).metrics ?? "";
+    return (await this.waitFor(({ metrics }) => metrics !== undefined, from, 60_000)).metrics ?? "";
   }
 
   #command(command: BgpCommand): void {

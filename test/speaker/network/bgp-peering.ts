@@ -93,9 +93,11 @@ export async function startRouter(
 ) {
   const router = await Router.start({ kind, namespace, config });
   cleanups.push(() => router.stop());
-  const startEngine = () => {
+  /** Resolves once the process reads commands, so that a slow start counts against no timeout. */
+  const startEngine = async () => {
     const engine = new EngineProcess(node);
     cleanups.push(() => engine.end());
+    await engine.metrics();
     return engine;
   };
   const expectRoutes = (routes: Record<string, readonly string[]>) =>

@@ -12,11 +12,15 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
   test.concurrent("eBGP: routes follow the configuration, and each kind of close allows a new session", async () => {
     const { router, startEngine, expectRoutes } = await setUp(kind, EBGP);
     const config = sessionConfig(ROUTER4);
-    const first = startEngine();
+    const first = await startEngine();
     first.configure([config], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
-    expect(first.messages[0]?.sessions).toMatchObject([{ isEstablished: false, reason: "Connecting" }]);
-    expect(first.sessions).toMatchObject([{ isEstablished: true, message: "", announced: [VIP4, VIP6] }]);
+    expect(first.messages.find(({ sessions }) => sessions)?.sessions).toMatchObject([
+      { isEstablished: false, reason: "Connecting" },
+    ]);
+    await eventually(() =>
+      expect(first.sessions).toMatchObject([{ isEstablished: true, message: "", announced: [VIP4, VIP6] }]),
+    );
 
     const many = manyAddresses(1_000);
     first.configure([config], many);
@@ -38,45 +42,47 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
 
     await first.stop("withdraw");
     await expectRoutes({});
-    startEngine().configure([config], [VIP4, VIP6]);
+    (await startEngine()).configure([config], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
   });
 
   test.concurrent("routes stay during a restart, until End-of-RIB removes those that are gone", async () => {
     const { router, startEngine, expectRoutes } = await setUp(kind, EBGP);
-    const first = startEngine();
-    first.configure([sessionConfig(ROUTER4)], [VIP4, VIP6, "203.0.113.2", "2001:db8:f::2"]);
-    await expectRoutes({ ...ROUTES, "203.0.113.2": ROUTES[VIP4], "2001:db8:f::2": ROUTES[VIP6] });
+    const [first, next] = await Promise.all([startEngine(), startEngine()]);
+    const config = sessionConfig(ROUTER4, { restartSeconds: 120 });
+    first.configure([config], [VIP4, VIP6, "203.0.113.2", "2001:db8:f::2"]);
+    const before = { ...ROUTES, "203.0.113.2": ROUTES[VIP4], "2001:db8:f::2": ROUTES[VIP6] };
+    await expectRoutes(before);
     await first.stop("restart");
     await eventually(() => expect(router.sessionDrops).toBe(1));
 
-    startEngine().configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
-    const samples: object[] = [];
+    const samples = [await router.routes()];
+    expect(samples).toEqual([before]);
+    next.configure([config], [VIP4, VIP6]);
     await eventually(async () => {
       samples.push(await router.routes());
       expect(samples.at(-1)).toEqual(ROUTES);
     });
-    expect(samples.length).toBeGreaterThan(1);
     for (const sample of samples) expect(sample).toMatchObject(ROUTES);
   });
 
   test.concurrent("without graceful restart, a restart withdraws the routes, and the next process connects", async () => {
     const peering = { ...EBGP, frr: ["graceful-restart-disable"], bird: "graceful restart off;" };
     const { router, startEngine, expectRoutes } = await setUp(kind, peering);
-    const first = startEngine();
+    const first = await startEngine();
     first.configure([sessionConfig(ROUTER4, { restartSeconds: 120 })], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
     await first.stop("restart");
     await expectRoutes({});
-    expect(router.log).toMatch(/Administrative shutdown/i);
-    startEngine().configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
+    await eventually(() => expect(router.log).toMatch(/Administrative shutdown/i));
+    (await startEngine()).configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
   });
 
   test.concurrent("iBGP with a four-byte AS, over IPv6", async () => {
     const asns = { asn: 4_200_000_000, localAsn: 4_200_000_000 };
     const { startEngine, expectRoutes, showRoute } = await setUp(kind, { ...asns, neighbour: "2001:db8::1" });
-    startEngine().configure([sessionConfig("2001:db8::9", asns)], [VIP4, VIP6]);
+    (await startEngine()).configure([sessionConfig("2001:db8::9", asns)], [VIP4, VIP6]);
     await expectRoutes(ROUTES);
     expect(await showRoute()).toMatch(/local_?pref:? 100/);
   });
@@ -90,7 +96,7 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
       frr: ["interface eth0", "ttl-security hops 1"],
       bird: 'interface "eth0"; ttl security;',
     });
-    startEngine().configure([sessionConfig("fe80::9%to_router", { localAsn })], [VIP4, VIP6]);
+    (await startEngine()).configure([sessionConfig("fe80::9%to_router", { localAsn })], [VIP4, VIP6]);
     await expectRoutes({ ...ROUTES, [VIP6]: [expect.stringMatching(/^(fe80|2001:db8)::1$/) as unknown as string] });
     expect(await showRoute()).toContain(String(localAsn));
   });
@@ -98,7 +104,7 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
   test.concurrent("says which AS number is wrong", async () => {
     // By default, BIRD rejects a neighbour for a minute after an error in an OPEN message.
     const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, bird: "error wait time 1, 1;" });
-    const engine = startEngine();
+    const engine = await startEngine();
     const expectMessage = (text: string) =>
       eventually(
         () => expect(engine.sessions).toMatchObject([{ reason: "WrongASN", message: expect.stringContaining(text) }]),
@@ -119,11 +125,10 @@ test.concurrent("a router without capabilities gets IPv4 routes with AS4_PATH, a
     localAsn: 23_456,
     bird: "capabilities off;",
   });
-  const engine = startEngine();
+  const engine = await startEngine();
   engine.configure([sessionConfig(ROUTER4, { localAsn: 4_200_000_001 })], [VIP4, VIP6]);
   await expectRoutes({ [VIP4]: ROUTES[VIP4] });
   expect(await showRoute()).toContain("as_path: 4200000001");
-  expect(engine.sessions).toMatchObject([
-    { announced: [VIP4], message: expect.stringMatching(/^IPv6 routes are not announced/) },
-  ]);
+  const message = expect.stringMatching(/^IPv6 routes are not announced/);
+  await eventually(() => expect(engine.sessions).toMatchObject([{ announced: [VIP4], message }]));
 });

@@ -57,7 +57,7 @@ protocol bgp {
 test.concurrent("tells password mistakes apart, and opens no session without the password", async () => {
   const { router, startEngine } = await setUp("frr", { ...EBGP, ...WITH_PASSWORD });
   await router.command("configure\nrouter bgp\nneighbor 2001:db8::1 remote-as 64512");
-  const engine = startEngine();
+  const engine = await startEngine();
   const configs = [
     sessionConfig(ROUTER4, { peer: "different", password: "wrong" }),
     sessionConfig("2001:db8::9", { peer: "only-on-node", password: PASSWORD }),
@@ -85,7 +85,7 @@ test.concurrent.each(KINDS)("%s is found on an unnumbered link, and gets link-lo
       expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
     }, SLOW_MS);
   try {
-    const engine = startEngine();
+    const engine = await startEngine();
     await expectFound([address]);
     engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
     await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
@@ -122,7 +122,7 @@ test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source
   run(`ip -n ${namespace} route add 198.51.100.0/24 via 198.18.0.1`);
   const config = CONFIGS[kind]({ ...EBGP, neighbour: "198.51.100.1", isMultihop: true });
   const { startEngine, showRoute } = await startRouter(kind, config, { node, namespace });
-  const engine = startEngine();
+  const engine = await startEngine();
   const expectReason = (reason: string) =>
     eventually(() => expect(engine.sessions).toMatchObject([{ reason }]), SLOW_MS);
 
@@ -146,7 +146,7 @@ test.concurrent.each([
   ["bird", "2001:db8::1", "2001:db8::9"],
 ] as const)("%s accepts the password from %s", async (kind, neighbour, address) => {
   const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, ...WITH_PASSWORD, neighbour });
-  startEngine().configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+  (await startEngine()).configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
   await expectRoutes(ROUTES);
 });
 
@@ -158,7 +158,7 @@ test.concurrent.each([
   run(`ip -n ${node} route add default via ${ROUTER4}`);
   const config = CONFIGS.bird({ ...EBGP, asn, neighbour: address, isMultihop: true }).replace(ROUTER4, "192.0.2.1");
   const { startEngine, showRoute } = await startRouter("bird", config, { node, namespace: node });
-  startEngine().configure([sessionConfig(address, { asn })], [VIP4, VIP6]);
+  (await startEngine()).configure([sessionConfig(address, { asn })], [VIP4, VIP6]);
   await eventually(async () => expect(await showRoute()).toContain("next_hop: 192.0.2.1"), SLOW_MS);
   await eventually(async () => expect(await showRoute(VIP6)).toContain("next_hop: 2001:db8::1"));
 });
