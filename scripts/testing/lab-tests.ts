@@ -56,7 +56,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   interfaces: 170,
   /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,
-  "layer2-group": 200,
+  "layer2-group": 150,
   "address-retention": 120,
   nodes: 90,
   "no-disruption": 590,
