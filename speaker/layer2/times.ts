@@ -127,6 +127,11 @@ export const TIMES = {
   unheldProbeIntervalMs: 600_000,
   /** A condition that did not appear on the object, or was overwritten, is written again after this time. */
   conditionRewriteMs: 30_000,
+  /**
+   * Missing endpoints are reported after this time. They are briefly missing whenever a Service is created or deleted,
+   * and a write at that moment would only make the next write to the VirtualIP wait or fail.
+   */
+  noEndpointReportMs: 1_000,
   /** For this long after this process has stalled, watch events are treated as possibly out of date. */
   stallBacklogMs: 1_000,
   /**

@@ -62,6 +62,9 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
   // No Service uses the VirtualIP. Either it is about to be deleted, and a write would only delay that. Or it is being
   // kept out of use after a conflict, and its conditions already say so.
   if (placement.eligibility.exclusion === "no-service") return undefined;
+  // `idleSinceMs` is when the Service lost its last endpoint, or when this node first saw it without one.
+  if (state.idleSinceMs !== undefined && !isDueElseWake(context, state.idleSinceMs + TIMES.noEndpointReportMs))
+    return undefined;
   const noHolder = hasNoHolder(state);
   // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
   // one chosen node (`isReporter`) reports that there are no candidates.

@@ -72,7 +72,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent | ",
       stopping: "silent | ",
       "excluded by label": "silent | ",
-      "no endpoint anywhere": "silent | Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent | ",
       "carrier lost": "silent | ",
       "b's Lease expired": "silent, probe (first-holder) | probe",
       "1 s later": "silent, probe (first-holder) | probe",
@@ -98,7 +98,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent | ",
       stopping: "silent | ",
       "excluded by label": "silent | ",
-      "no endpoint anywhere": "silent | Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent | ",
       "carrier lost": "silent | ",
       "b's Lease expired": "silent, probe (first-holder) | ",
       "1 s later": "silent, probe (first-holder) | ",
@@ -124,7 +124,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent, claim 1 | ",
       stopping: "silent, claim 1 | ",
       "excluded by label": "silent, claim 1 | ",
-      "no endpoint anywhere": "silent, claim 1 | Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent, claim 1 | ",
       "carrier lost": "silent, claim 1 | ",
       "b's Lease expired": "silent, claim 1 | ",
       "1 s later": "silent, claim 1 | ",
@@ -150,7 +150,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent, reads (after-withdrawal) | stopped-announcing lease-lost",
       stopping: "answers, hand-over 4 | write b@4 from a hand-over-shutdown",
       "excluded by label": "answers, hand-over 4 | write b@4 from a hand-over-not-candidate",
-      "no endpoint anywhere": "silent | stopped-announcing no-endpoint, Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent | stopped-announcing no-endpoint",
       "carrier lost": "silent, reads (after-withdrawal) | stopped-announcing interface-unusable, read",
       "b's Lease expired": "answers | ",
       "1 s later": "answers | ",
@@ -202,8 +202,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent, reads (after-withdrawal) | stopped-announcing lease-lost",
       stopping: "answers, reads (peer-announced) | ",
       "excluded by label": "answers, reads (peer-announced) | ",
-      "no endpoint anywhere":
-        "silent, reads (peer-announced) | stopped-announcing no-endpoint, Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent, reads (peer-announced) | stopped-announcing no-endpoint",
       "carrier lost": "silent, reads (after-withdrawal) | stopped-announcing interface-unusable, read",
       "b's Lease expired": "answers, reads (peer-announced) | ",
       "1 s later": "silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api",
@@ -229,7 +228,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent, reads (after-withdrawal) | ",
       stopping: "silent, reads (after-withdrawal) | ",
       "excluded by label": "silent, reads (after-withdrawal) | ",
-      "no endpoint anywhere": "silent, reads (after-withdrawal) | Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent, reads (after-withdrawal) | ",
       "carrier lost": "silent, reads (after-withdrawal) | ",
       "b's Lease expired": "silent, reads (after-withdrawal) | ",
       "1 s later": "silent, reads (after-withdrawal) | ",
@@ -281,7 +280,7 @@ const table: Record<string, Row> = {
       "Lease lost": "silent | ",
       stopping: "silent | ",
       "excluded by label": "silent | ",
-      "no endpoint anywhere": "silent | Announced=False NoEndpoint",
+      "no endpoint anywhere": "silent | ",
       "carrier lost": "silent | ",
       "b's Lease expired": "silent, probe (holder-released) | probe",
       "1 s later": "silent, probe (holder-released) | probe",
@@ -302,5 +301,19 @@ describe.each(Object.entries(table))("%s", (_name, { start, is, cells }) => {
     const before = structuredClone(start.state);
     for (const event of Object.values(events)) expect(next(start, event)).toEqual(next(start, event));
     expect(start.state).toEqual(before);
+  });
+});
+
+describe("missing endpoints", () => {
+  const noEndpoint = { place: place("", { exclusion: "no-endpoint" }) };
+
+  test.each([
+    ["a new address", runSteps(vip())],
+    ["an announced address", HOLDING],
+  ])("of %s are reported after a second", (_name, start) => {
+    const waiting = next(start, noEndpoint);
+    expect(waiting.wakeAt).toBe(waiting.now + 1_000);
+    expect(summarise(next(waiting, { ...noEndpoint, afterMs: 999 }))).not.toContain("Announced");
+    expect(summarise(next(waiting, { ...noEndpoint, afterMs: 1_000 }))).toContain("Announced=False NoEndpoint");
   });
 });
