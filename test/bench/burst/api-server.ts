@@ -67,11 +67,19 @@ export async function prepareNamespace(): Promise<void> {
   for (const address of addresses) await runOrThrow(["ip", "addr", "add", address, "dev", "lo"]);
 }
 
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return;
+  const exited = new Promise((resolve) => child.once("exit", resolve));
+  child.kill("SIGKILL");
+  await exited;
+}
+
 export class ApiServer {
   readonly #cluster: string;
   readonly #directory: string;
   readonly #places: ClusterPaths;
-  readonly #children: ChildProcess[] = [];
+  /** By program name, in the order in which they started. */
+  readonly #children = new Map<string, ChildProcess>();
 
   private constructor(cluster: string) {
     this.#cluster = cluster;
@@ -105,6 +113,25 @@ export class ApiServer {
   /** Has the permissions that deploy/berth.yaml gives the controller, and is world-readable. */
   get controllerKubeconfig(): string {
     return join(this.#directory, "controller.kubeconfig");
+  }
+
+  /** Has the speaker's permissions. */
+  get speakerKubeconfig(): string {
+    return join(this.#directory, "speaker.kubeconfig");
+  }
+
+  /** The CPU time of the program's current process. */
+  cpuSeconds(program: "etcd" | "kube-apiserver"): number {
+    return cpuSeconds(this.#children.get(program)?.pid ?? 0);
+  }
+
+  /** Kills kube-apiserver, starts it again at once, and waits until it is ready. etcd keeps running. */
+  async restart(): Promise<void> {
+    const child = this.#children.get("kube-apiserver");
+    if (child === undefined) throw new Error("the API server is not running");
+    await kill(child);
+    this.#spawn("kube-apiserver", child.spawnargs);
+    await this.#waitUntilReady();
   }
 
   async kubectl(args: readonly string[], input?: string): Promise<string> {
@@ -153,12 +180,7 @@ export class ApiServer {
   }
 
   async stop(): Promise<void> {
-    for (const child of this.#children.reverse()) {
-      if (child.exitCode !== null || child.signalCode !== null) continue;
-      const exited = new Promise((resolve) => child.once("exit", resolve));
-      child.kill("SIGKILL");
-      await exited;
-    }
+    for (const child of [...this.#children.values()].reverse()) await kill(child);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
@@ -175,12 +197,28 @@ export class ApiServer {
   async #start(serverFlags: readonly string[]): Promise<void> {
     mkdirSync(this.#places.dataDir);
     await createCredentials(plan, this.#places);
-    for (const { name, argv } of controlPlanePrograms(plan, this.#cluster, this.#places).first) {
-      const log = openSync(join(this.#directory, `${name}.log`), "a");
-      const [command = "", ...args] = killedWithParent(name === "kube-apiserver" ? [...argv, ...serverFlags] : argv);
-      this.#children.push(spawn(command, args, { stdio: ["ignore", log, log] }));
-      closeSync(log);
-    }
+    for (const { name, argv } of controlPlanePrograms(plan, this.#cluster, this.#places).first)
+      this.#spawn(name, killedWithParent(name === "kube-apiserver" ? [...argv, ...serverFlags] : argv));
+    await this.#waitUntilReady();
+    await this.kubectl(["apply", "--server-side", "-f", join(root, "deploy/berth.yaml")]);
+    await this.kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=60s"]);
+    const pool = async (): Promise<true> => {
+      await this.kubectl(["apply", "--server-side", "-f", "-"], JSON.stringify(POOL));
+      return true;
+    };
+    await waitFor("the pool", pool, { timeoutMs: 60_000 });
+    await this.#writeKubeconfig("berth-controller", this.controllerKubeconfig);
+    await this.#writeKubeconfig("berth-speaker", this.speakerKubeconfig);
+    await this.#rest();
+  }
+
+  #spawn(name: string, [command = "", ...args]: readonly string[]): void {
+    const log = openSync(join(this.#directory, `${name}.log`), "a");
+    this.#children.set(name, spawn(command, args, { stdio: ["ignore", log, log] }));
+    closeSync(log);
+  }
+
+  async #waitUntilReady(): Promise<void> {
     const ready = async (): Promise<true> => {
       await this.kubectl(["get", "--raw", "/readyz"]);
       await this.kubectl(["get", "namespace", "default"]);
@@ -189,15 +227,6 @@ export class ApiServer {
     await waitFor("the API server", ready, { timeoutMs: 120_000 }).catch((thrown) => {
       throw new Error(`the API server failed to start: ${this.#lastWords()}`, { cause: thrown });
     });
-    await this.kubectl(["apply", "--server-side", "-f", join(root, "deploy/berth.yaml")]);
-    await this.kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=60s"]);
-    const pool = async (): Promise<true> => {
-      await this.kubectl(["apply", "--server-side", "-f", "-"], JSON.stringify(POOL));
-      return true;
-    };
-    await waitFor("the pool", pool, { timeoutMs: 60_000 });
-    await this.#writeControllerKubeconfig();
-    await this.#rest();
   }
 
   /**
@@ -208,7 +237,7 @@ export class ApiServer {
   async #rest(): Promise<void> {
     await sleep(CRD_REST_MS);
     const idle = async (): Promise<true | undefined> => {
-      const used = (): number => this.#children.reduce((sum, { pid = 0 }) => sum + cpuSeconds(pid), 0);
+      const used = (): number => this.cpuSeconds("etcd") + this.cpuSeconds("kube-apiserver");
       const before = used();
       await sleep(1_000);
       return used() - before < IDLE_S ? true : undefined;
@@ -216,12 +245,12 @@ export class ApiServer {
     await waitFor("the API server to become idle", idle, { timeoutMs: 60_000 });
   }
 
-  async #writeControllerKubeconfig(): Promise<void> {
-    const token = await this.kubectl(["-n", NAMESPACE, "create", "token", "berth-controller", "--duration=2h"]);
+  async #writeKubeconfig(account: string, path: string): Promise<void> {
+    const token = await this.kubectl(["-n", NAMESPACE, "create", "token", account, "--duration=2h"]);
     const admin = JSON.parse(readFileSync(this.adminKubeconfig, "utf8"));
     const user = admin.users[0].name;
     const config = { ...admin, users: [{ name: user, user: { token: token.trim() } }] };
-    writeFileSync(this.controllerKubeconfig, JSON.stringify(config), { mode: 0o644 });
+    writeFileSync(path, JSON.stringify(config), { mode: 0o644 });
   }
 
   #lastWords(): string {

@@ -6,10 +6,15 @@ import { prepareToolchain } from "../../lab/toolchain/toolchain.ts";
 import { killedWithParent } from "./api-server.ts";
 
 /** Measures the requested figures and prints a line for each. */
-export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("the burst benchmark needs root to create a network namespace");
+export function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
+  return runInNamespace(new URL("inside.ts", import.meta.url), [...wanted]);
+}
+
+/** Runs a program in a new network namespace. Its first argument is the lab's Kubernetes binary. */
+export async function runInNamespace(program: URL, programArgs: readonly string[]): Promise<void> {
+  if (process.getuid?.() !== 0) throw new Error("this benchmark needs root to create a network namespace");
   const { cluster } = await prepareToolchain((line) => console.error(`bench: ${line}`));
-  const inside = fileURLToPath(new URL("inside.ts", import.meta.url));
+  const inside = fileURLToPath(program);
   // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The
   // benchmark gets a higher priority than most other work on the machine, without starving it. With autogroups
   // (sched(7), "The autogroup feature"), the priority must be set on the session.
@@ -23,9 +28,9 @@ export async function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
     "-n",
     "-10",
   ];
-  const argv = killedWithParent([...first, "unshare", "--net", process.execPath, inside, cluster, ...wanted]);
+  const argv = killedWithParent([...first, "unshare", "--net", process.execPath, inside, cluster, ...programArgs]);
   const [command = "", ...args] = argv;
   const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, PATH: searchPath } });
   const code = await new Promise((resolve, reject) => child.on("error", reject).on("exit", resolve));
-  if (code !== 0) throw new Error(`the burst benchmark exited with ${code}`);
+  if (code !== 0) throw new Error(`the benchmark exited with ${code}`);
 }
