@@ -17,6 +17,7 @@ import { type Figure, formatFigure, namesFor } from "./figures.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
+import { API_SCALE, measureApiScale } from "./scale/api.ts";
 import { soakFigure } from "./soak/soak.ts";
 import { deleteFigure } from "./unannounced-services.ts";
 import { measureVersus, versusNames } from "./versus/measure.ts";
@@ -36,6 +37,7 @@ const allNames: readonly string[] = [
   ...ALLOCATIONS.map(([name]) => name),
   ...responderNames,
   ...burstNames,
+  API_SCALE,
   ...figures.map(({ name }) => name),
   ...bgpNames,
   ...versusNames,
@@ -55,6 +57,7 @@ async function main(only: string): Promise<void> {
   const bursts = burstNames.filter((name) => chosen.has(name));
   if (responder.length > 0) await measureResponder(new Set(responder));
   if (bursts.length > 0) await measureBurst(new Set(bursts));
+  if (chosen.has(API_SCALE)) await measureApiScale();
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureBgp(chosen);
