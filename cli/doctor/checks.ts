@@ -7,18 +7,18 @@
 import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
 import { buildStatus, outsidePoolProblems } from "../../controller/view/status.ts";
-import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
-import { KUBE_PROXY_NOT_READY, USE_BGP_INSTEAD } from "../explain/holder.ts";
+import { USE_BGP_INSTEAD } from "../explain/holder.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { currentWarnings } from "../explain/service.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
 import { type Finding, skipped, warning } from "./finding.ts";
+import { checkLayer2GroupSize, checkSpeakers } from "./speakers.ts";
 
 export interface DaemonSet {
   /** `namespace/name`. */
@@ -119,6 +119,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
     ...checkBgpPools(snapshot),
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
+    ...checkLayer2GroupSize(snapshot),
     ...problems,
     ...checkReturnRoutes(snapshot),
     ...checkExternalIps(snapshot),
@@ -225,42 +226,5 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
         ? "all ranges are on the nodes' network"
         : "a node has an interface that matches spec.l2.interfaces";
     return { isGood, message: `IPPool ${name}: ${isGood ? note : remedy}` };
-  });
-}
-
-/** Reports the node problems that each speaker publishes in its Lease. */
-function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
-  const isExpired = createLeaseExpiryCheck(snapshot);
-  const bgpOnly = new Set(snapshot.vips.filter((vip) => !usesLayer2(vip)).map(({ address }) => address));
-  return snapshot.speakers.map(({ node, nodeInfo, instance, renewTime }) => {
-    if (instance === "" || isExpired(renewTime))
-      return skipped(`Node ${node} was not checked: its speaker is not reporting`);
-    // `connectivity` maps each interface to whether other hosts on its network still reply to the speaker.
-    const isolatedInterfaces = Object.entries(nodeInfo.connectivity).flatMap(([name, hasConnectivity]) =>
-      hasConnectivity ? [] : [name],
-    );
-    // `uplinkLost` lists the interfaces whose gateway has stopped replying. `kernelOwnedAddresses` lists the Service
-    // addresses that the node's kernel treats as its own. It replies to ARP and NDP for them even if another node
-    // announces them.
-    const kernelOwned = nodeInfo.kernelOwnedAddresses.filter((address) => !bgpOnly.has(address));
-    const problems = [
-      /** `proxyReady` is false while kube-proxy on the node fails its health check. */
-      ...(nodeInfo.proxyReady ? [] : [KUBE_PROXY_NOT_READY]),
-      ...(isolatedInterfaces.length === 0
-        ? []
-        : [`no traffic received on ${isolatedInterfaces.join(", ")} (check the cable and the switch port)`]),
-      ...(nodeInfo.uplinkLost.length === 0
-        ? []
-        : [`the gateway on ${nodeInfo.uplinkLost.join(", ")} is not responding`]),
-      ...(kernelOwned.length === 0
-        ? []
-        : [
-            `the kernel replies to ARP or NDP for ${joinWithLimit(kernelOwned, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
-          ]),
-    ];
-    return {
-      isGood: problems.length === 0,
-      message: `Node ${node}: ${problems.join("; ") || "the speaker reports no problems"}`,
-    };
   });
 }

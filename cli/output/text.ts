@@ -32,3 +32,6 @@ export function formatUsageBar(usedFraction: number): string {
     usedFraction === 0 ? 0 : usedFraction === 1 ? 10 : Math.min(9, Math.max(1, Math.round(usedFraction * 10)));
   return "█".repeat(filled) + "░".repeat(10 - filled);
 }
+
+/** In a cluster with more nodes, the nodes that have the same state share a line. */
+export const MAX_NODES_LISTED = 50;

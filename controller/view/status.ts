@@ -31,6 +31,7 @@ import {
 import { type ClusterView, createLeaseExpiryCheck, hasActiveController, noControllerMessage } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
+const MAX_NODES_PER_MESSAGE = 8;
 
 export interface Status {
   readonly problems: readonly string[];
@@ -170,7 +171,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
     nodesWithoutSpeaker.length === 0
       ? []
       : [
-          `No speaker is running on ${nodesWithoutSpeaker.join(", ")}. Check: kubectl -n ${view.namespace} get pods -o wide`,
+          `No speaker is running on ${joinWithLimit(nodesWithoutSpeaker, MAX_NODES_PER_MESSAGE)}. Check: kubectl -n ${view.namespace} get pods -o wide`,
         ];
   return [
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),

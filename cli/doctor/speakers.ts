@@ -1,0 +1,75 @@
+/** The checks of `kubectl berth doctor` for the speakers, based on their Leases. */
+
+import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
+import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
+import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
+import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
+import { MAX_NODES_LISTED } from "../output/text.ts";
+import type { Snapshot } from "../snapshot.ts";
+import { type Finding, skipped, warning } from "./finding.ts";
+
+const MAX_NAMES_PER_MESSAGE = 8;
+
+/** Reports the node problems that each speaker publishes. In a large cluster, nodes with the same result share a line. */
+export function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
+  const running = new Set(listRunningSpeakers(snapshot));
+  const bgpOnly = new Set(snapshot.vips.filter((vip) => !usesLayer2(vip)).map(({ address }) => address));
+  const results = snapshot.speakers.map((lease) => ({
+    node: lease.node,
+    problems: running.has(lease) ? listProblems(lease, bgpOnly).join("; ") : undefined,
+  }));
+  const groups = Map.groupBy(results, ({ node, problems }) => (results.length > MAX_NODES_LISTED ? problems : node));
+  return [...groups.values()].map((group) => {
+    const problems = group[0]?.problems;
+    const names = joinWithLimit(
+      group.map(({ node }) => node),
+      MAX_NAMES_PER_MESSAGE,
+    );
+    const [subject, unchecked, healthy] =
+      group.length === 1
+        ? [`Node ${names}`, "was not checked: its speaker is not reporting", "the speaker reports no problems"]
+        : [`Nodes ${names}`, "were not checked: their speakers are not reporting", "the speakers report no problems"];
+    if (problems === undefined) return skipped(`${subject} ${unchecked}`);
+    return { isGood: problems === "", message: `${subject}: ${problems || healthy}` };
+  });
+}
+
+export function checkLayer2GroupSize(snapshot: Snapshot): readonly Finding[] {
+  const size = listRunningSpeakers(snapshot).filter(isInLayer2).length;
+  if (size <= LAYER2_NODES_MAX) return [];
+  const pools = snapshot.pools.filter(usesLayer2).map(({ meta }) => meta.name);
+  const remedy =
+    pools.length === 0
+      ? "No IPPool uses layer 2, so check that the controller and all speakers are running and up to date"
+      : `Select a few dozen nodes with spec.l2.nodeSelector in each layer 2 IPPool (${joinWithLimit(pools, MAX_NAMES_PER_MESSAGE)}), or use BGP`;
+  const problem = `${size} speakers take part in layer 2, but Berth is tested with at most ${LAYER2_NODES_MAX}. Their API traffic grows with the square of their number`;
+  return [warning(`${problem}. ${remedy}`)];
+}
+
+function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
+  const isExpired = createLeaseExpiryCheck(snapshot);
+  return snapshot.speakers.filter(({ instance, renewTime }) => instance !== "" && !isExpired(renewTime));
+}
+
+/** @param bgpOnly The addresses that are not announced in layer 2. */
+function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readonly string[] {
+  const { connectivity, kernelOwnedAddresses, proxyReady, uplinkLost } = lease.nodeInfo;
+  // A speaker outside layer 2 does not probe other nodes, so it cannot tell whether they still reply.
+  const isolated = isInLayer2(lease) ? Object.keys(connectivity).filter((name) => !connectivity[name]) : [];
+  // The node's kernel replies to ARP and NDP for these addresses even if another node announces them.
+  const kernelOwned = kernelOwnedAddresses.filter((address) => !bgpOnly.has(address));
+  return [
+    ...(proxyReady ? [] : [KUBE_PROXY_NOT_READY]),
+    ...(isolated.length === 0
+      ? []
+      : [`no traffic received on ${isolated.join(", ")} (check the cable and the switch port)`]),
+    ...(uplinkLost.length === 0 ? [] : [`the gateway on ${uplinkLost.join(", ")} is not responding`]),
+    ...(kernelOwned.length === 0
+      ? []
+      : [
+          `the kernel replies to ARP or NDP for ${joinWithLimit(kernelOwned, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
+        ]),
+  ];
+}
