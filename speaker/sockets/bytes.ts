@@ -2,6 +2,7 @@
 import { formatIp, ipFromBytes, ipToBytes, parseIp } from "../../lib/address/ip.ts";
 import { formatMac, parseMac } from "../../lib/address/mac.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { memoize } from "../../lib/runtime/memoize.ts";
 
 export function read16(bytes: Uint8Array, offset: number): number {
   return ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
@@ -53,18 +54,28 @@ export function macText(bytes: Uint8Array, offset: number): string {
   return formatMac(bytes, offset);
 }
 
-/** Parses an IP address from a trusted source. Invalid input is a programming error and throws. */
-export function addressBytes(text: string, length: 4 | 16): Uint8Array {
+/** The failure detector writes the same few addresses into its probes ten times a second. */
+const MAX_CACHED_ADDRESSES = 256;
+
+const cachedIpBytes = memoize((text) => {
   const ip = parseIp(text);
   if (!ip.ok) throw new BerthError("internal", ip.reason);
-  const bytes = ipToBytes(ip.value);
+  return ipToBytes(ip.value);
+}, MAX_CACHED_ADDRESSES);
+
+/**
+ * Parses an IP address from a trusted source. Invalid input is a programming error and throws. The result is shared and
+ * must not be modified.
+ */
+export function addressBytes(text: string, length: 4 | 16): Uint8Array {
+  const bytes = cachedIpBytes(text);
   if (bytes.length !== length) throw new BerthError("internal", `${text} has the wrong address family`);
   return bytes;
 }
 
-/** Parses a MAC from a trusted source. Invalid input is a programming error and throws. */
-export function macBytes(text: string): Uint8Array {
+/** Like `addressBytes`, for a MAC. */
+export const macBytes: (text: string) => Uint8Array = memoize((text) => {
   const mac = parseMac(text);
   if (!mac.ok) throw new BerthError("internal", mac.reason);
   return mac.value;
-}
+}, MAX_CACHED_ADDRESSES);

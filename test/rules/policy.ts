@@ -103,6 +103,7 @@ export const shells: readonly string[] = [
 export const pureImports: Readonly<Record<string, readonly string[] | "all">> = {
   "lib/runtime/result.ts": "all",
   "lib/runtime/errors.ts": "all",
+  "lib/runtime/memoize.ts": "all",
   "lib/runtime/random.ts": ["drawRandom", "randomSeed"],
   "ip-address": "all",
   "js-yaml": "all",
