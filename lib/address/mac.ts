@@ -16,5 +16,7 @@ export function parseMac(text: string): Result<Uint8Array> {
 /** Formats the six bytes at `offset` in lower case. Throws if there are fewer, which is a programming error. */
 export function formatMac(bytes: Uint8Array, offset = 0): string {
   if (bytes.length < offset + MAC_BYTES) throw new RangeError(`a MAC address must be ${MAC_BYTES} bytes`);
-  return Array.from(bytes.subarray(offset, offset + MAC_BYTES), (byte) => HEX[byte]).join(":");
+  const pairs: unknown[] = [];
+  for (let index = 0; index < MAC_BYTES; index++) pairs.push(HEX[bytes[offset + index] as number]);
+  return pairs.join(":");
 }

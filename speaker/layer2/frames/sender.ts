@@ -53,7 +53,8 @@ export class FrameSender {
   }
 
   onReplies(answers: readonly ProbeReply[], now: number): void {
-    this.#stepProber({ type: "answers", answers }, now);
+    // Most replies are for the failure detector, and arrive while no address is being probed.
+    if (this.#prober.probes.size > 0) this.#stepProber({ type: "answers", answers }, now);
   }
 
   /** Fails all probes in progress. Called when this node may have missed incoming frames, and with them the replies. */
