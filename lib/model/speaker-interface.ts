@@ -6,6 +6,7 @@
 import { formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { parseCidr } from "../address/range.ts";
+import { memoize } from "../runtime/memoize.ts";
 import { asObject, asText, fields, items, type Json, parseJson, texts } from "./decode.ts";
 
 /** At most this many interfaces per Lease are written or read. A node announces on only a few. */
@@ -122,12 +123,18 @@ export function serializeInterfaces(nodeInfo: { readonly interfaces: readonly Sp
   );
 }
 
-export function parseInterfaces(text: string): readonly SpeakerInterface[] {
-  return items(parseJson(text))
-    .slice(0, INTERFACES_MAX)
-    .map(parseInterface)
-    .filter((iface) => iface !== undefined);
-}
+/** More than the nodes that should take part in layer 2, whose Leases each speaker receives. */
+const MAX_CACHED_ANNOTATIONS = 128;
+
+/** Cached, because every renewal of a Lease repeats the annotation. */
+export const parseInterfaces: (text: string) => readonly SpeakerInterface[] = memoize(
+  (text) =>
+    items(parseJson(text))
+      .slice(0, INTERFACES_MAX)
+      .map(parseInterface)
+      .filter((iface) => iface !== undefined),
+  MAX_CACHED_ANNOTATIONS,
+);
 
 /**
  * Parses one published interface. Unknown fields from newer versions are ignored, and an interface without a valid name
