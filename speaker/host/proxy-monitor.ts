@@ -47,6 +47,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const { clock, log, onReady, scheduler = systemScheduler } = options;
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
   let health: ProxyHealth = initialProxyHealth(clock.monotonicMs());
+  let healthyHost: string | undefined;
   let stopped = false;
   let cancel = (): void => {};
   const setHealth = (next: ProxyHealth): void => {
@@ -57,9 +58,18 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
     onReady(health.ready);
   };
-  const poll = async (): Promise<void> => {
-    const hosts = [...LOOPBACKS, ...options.addresses().slice(0, ADDRESSES_MAX)];
+  /** One healthy response decides a round, so the other addresses are tried only if the last healthy one fails. */
+  const checkHosts = async (): Promise<readonly ProxyCheckResult[]> => {
+    const first = healthyHost;
+    const firstResults = first === undefined ? [] : [await checkHealth(first)];
+    if (firstResults.includes(200)) return firstResults;
+    const hosts = [...LOOPBACKS, ...options.addresses().slice(0, ADDRESSES_MAX)].filter((host) => host !== first);
     const results = await Promise.all(hosts.map(checkHealth));
+    healthyHost = hosts[results.indexOf(200)];
+    return [...firstResults, ...results];
+  };
+  const poll = async (): Promise<void> => {
+    const results = await checkHosts();
     if (stopped) return;
     setHealth(stepProxyHealth(health, results, clock.monotonicMs()));
     cancel = scheduler.after(PROXY_POLL_MS, () => void poll());

@@ -131,6 +131,42 @@ describe("kube-proxy readiness", () => {
     expect(asked.slice(0, 3)).toEqual(["127.0.0.1", "::1", "10.0.0.1"]);
     monitor.stop();
     again();
-    expect(asked).toHaveLength(9);
+    expect(asked).toHaveLength(7);
+  });
+
+  test("checks only the address that was healthy, and the others in the same round if it fails", async () => {
+    const reported: boolean[] = [];
+    let checked: string[] = [];
+    let results: Readonly<Record<string, ProxyCheckResult>> = { "10.0.0.1": 200 };
+    let runTimer = (): void => {};
+    startProxyMonitor({
+      clock: { monotonicMs: () => 0, wallMs: () => 0 },
+      log: silentLogger,
+      addresses: () => ["10.0.0.1"],
+      onReady: (ready) => reported.push(ready),
+      scheduler: {
+        after: (_delayMs, run) => {
+          runTimer = run;
+          return () => {};
+        },
+      },
+      checkHealth: async (host) => {
+        checked.push(host);
+        return results[host] ?? "refused";
+      },
+    });
+    const runRound = async (next: typeof results): Promise<readonly string[]> => {
+      [checked, results] = [[], next];
+      runTimer();
+      await new Promise((resolve) => setImmediate(resolve));
+      return checked;
+    };
+    await runRound(results);
+    expect(await runRound({ "10.0.0.1": 200 })).toEqual(["10.0.0.1"]);
+    expect(await runRound({ "::1": 200 })).toEqual(["10.0.0.1", "127.0.0.1", "::1"]);
+    expect(await runRound({ "::1": 200 })).toEqual(["::1"]);
+    expect(reported).toEqual([false, true]);
+    expect(await runRound({ "::1": 503 })).toEqual(["::1", "127.0.0.1", "10.0.0.1"]);
+    expect(reported).toEqual([false, true, false]);
   });
 });
