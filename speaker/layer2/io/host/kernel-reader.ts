@@ -24,6 +24,8 @@ export class KernelReader {
   readonly #post: (input: SpeakerInput) => void;
   #links: readonly Link[] | undefined;
   #readCount = 0;
+  /** The routes and settings of the last poll. They rarely change, and parsing them costs more than reading them. */
+  #lastReading = "";
   /** The last value posted, as JSON, by input type. */
   readonly #lastPosted = new Map<string, string>();
 
@@ -37,6 +39,7 @@ export class KernelReader {
    */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
+    this.#lastReading = "";
     this.#lastPosted.delete("worker");
     this.read();
   }
@@ -47,17 +50,23 @@ export class KernelReader {
     const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);
     const [routes4, routes6] = [readRoutes4(), readRoutes6()];
     const arpIgnore = readKernelSetting("arp_ignore", interfaces);
+    const rpFilter = readKernelSetting("rp_filter", interfaces);
+    const proxyArp = readKernelSetting("proxy_arp", interfaces);
+    const isFibTrieDue = this.#readCount++ % READS_PER_FIB_TRIE_READ === 0;
+    const reading = JSON.stringify([routes4, routes6, [...arpIgnore], [...rpFilter], [...proxyArp]]);
+    if (reading === this.#lastReading && !isFibTrieDue) return;
+    this.#lastReading = reading;
     this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
     const gateways = parseGateways(routes4, routes6);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
     // For each interface, the clients whose packets the kernel drops because of rp_filter.
-    const reversePathDrops = findReversePathDrops(routes4, readKernelSetting("rp_filter", interfaces), this.#links);
+    const reversePathDrops = findReversePathDrops(routes4, rpFilter, this.#links);
     this.#postIfChanged({ type: "reverse-path-drops", byInterface: reversePathDrops }, reversePathDrops);
-    if (this.#readCount++ % READS_PER_FIB_TRIE_READ === 0) {
+    if (isFibTrieDue) {
       const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
       this.#postIfChanged({ type: "local-routes", networks }, networks);
     }
-    const linksWithProxyArp = withProxyArp(this.#links, routes4, readKernelSetting("proxy_arp", interfaces));
+    const linksWithProxyArp = withProxyArp(this.#links, routes4, proxyArp);
     const linksWithGateways = withGateways(withRouteMetrics(linksWithProxyArp, routes4, routes6), routes4, routes6);
     const links = withReturnRoutes(linksWithGateways, routes4, routes6);
     const broadcastLinks = links.filter((link) => link.broadcast);
