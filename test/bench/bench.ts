@@ -18,6 +18,7 @@ import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
 import { API_SCALE, measureApiScale } from "./scale/api.ts";
+import { bgpScaleNames, measureBgpScale } from "./scale/bgp.ts";
 import { soakFigure } from "./soak/soak.ts";
 import { deleteFigure } from "./unannounced-services.ts";
 import { measureVersus, versusNames } from "./versus/measure.ts";
@@ -35,6 +36,7 @@ const START = "lab/warm";
 const allNames: readonly string[] = [
   START,
   ...ALLOCATIONS.map(([name]) => name),
+  ...bgpScaleNames,
   ...responderNames,
   ...burstNames,
   API_SCALE,
@@ -53,6 +55,7 @@ async function main(only: string): Promise<void> {
   }
   for (const [name, others] of ALLOCATIONS)
     if (chosen.has(name)) console.log(formatFigure({ name, unit: "us", ...measureAllocation(5_000, others) }));
+  measureBgpScale(chosen);
   const responder = responderNames.filter((name) => chosen.has(name));
   const bursts = burstNames.filter((name) => chosen.has(name));
   if (responder.length > 0) await measureResponder(new Set(responder));

@@ -165,6 +165,7 @@ export const entryPoints: readonly string[] = [
   "test/bench/bench.ts",
   "test/bench/responder/{api.ts,inside.mjs}",
   "test/bench/versus/bare-node.{ts,cjs}",
+  "test/bench/scale/bgp-process.ts",
   "test/bench/burst/{inside,load,ideal}.ts",
   "test/bench/scale/api-{inside,speakers}.ts",
   "test/speaker/network/{agent,station,flooder,ping-once,radio-once,uplink-agent,kernel-agent,bgp-agent}.ts",
