@@ -6,7 +6,7 @@ import { type BgpRules, namedPeers, type RouteRule, routeRules } from "../../lib
 import { matchesSelector } from "../../lib/model/selector.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { planRoutes } from "../../speaker/bgp/routes.ts";
+import { createAddressPlanner, mergePlans } from "../../speaker/bgp/routes.ts";
 import { toNodeObjectInfo } from "../../speaker/eligibility/node.ts";
 import { endpointsByService, type Snapshot } from "../snapshot.ts";
 
@@ -88,7 +88,7 @@ export function describeRoutes(
   const routes = nodes.flatMap((object) => {
     const { name } = object.meta;
     const node = { name, info: toNodeObjectInfo(object), strictExcludeLabel: false, wasProxyReady: true };
-    const plan = planRoutes({ node, peers, vips: [vip], endpoints });
+    const plan = mergePlans(peers, [createAddressPlanner(node, peers, endpoints)(vip)]);
     return peers
       .filter(({ meta }) => sessions.some((session) => session.node === name && session.peer === meta.name))
       .flatMap((peer) =>

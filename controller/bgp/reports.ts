@@ -3,7 +3,7 @@
  * been renewed for LEASE_EXPIRY_MS. Mutated in place and uses no clock.
  */
 import type { Ip } from "../../lib/address/ip.ts";
-import type { IpRange } from "../../lib/address/range.ts";
+import type { AddressSet } from "../../lib/model/bgp/address-set.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
 import { asText, fields, type Json } from "../../lib/model/decode.ts";
 import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
@@ -13,6 +13,7 @@ import {
   parseRawNodeNetworks,
   type RawNodeNetworks,
 } from "../../lib/model/speaker-lease.ts";
+import { RouteIndex } from "./route-index.ts";
 
 /** What the controller keeps of a speaker's Lease. See SpeakerLease for the fields. */
 export interface LeaseSummary extends RawNodeNetworks {
@@ -46,12 +47,21 @@ export function parseLeaseSummary(raw: Json): LeaseSummary | undefined {
 export interface Speaker {
   readonly node: string;
   /** Undefined if the speaker has just started, or is from before BGP mode. */
-  readonly report: BgpReport | undefined;
+  readonly report: Omit<BgpReport, "announced"> | undefined;
   /** False until this process has seen the Lease renewed. The speaker may have been dead for a long time. */
   readonly isConfirmed: boolean;
 }
 
+/** What the status of a VirtualIP depends on, besides the nodes that announce it. */
+export interface SpeakerSummary {
+  readonly areAllConfirmed: boolean;
+  readonly haveAllReported: boolean;
+  /** The names of the BGPPeers that have an established session, sorted. */
+  readonly connectedPeers: readonly string[];
+}
+
 interface Entry extends Speaker {
+  readonly report: BgpReport | undefined;
   readonly lease: LeaseSummary;
   /** In monotonic milliseconds. Undefined once the Lease has expired. */
   readonly expiresMs: number | undefined;
@@ -60,8 +70,11 @@ interface Entry extends Speaker {
 export class BgpReports {
   /** By node. Bounded by the number of Leases. */
   readonly #entries = new Map<string, Entry>();
-  /** The result of `speakers`, until the next change. */
+  /** The routes of the live speakers. */
+  readonly #routes = new RouteIndex();
+  /** The results of `speakers` and `summary`, until the next change. */
   #speakers: readonly Speaker[] | undefined;
+  #summary: SpeakerSummary | undefined;
 
   /** The age of the existing Leases is unknown, so each gets the full time to be renewed. */
   constructor(leases: readonly LeaseSummary[], nowMs: number) {
@@ -70,9 +83,7 @@ export class BgpReports {
 
   /** Call it when a node's Lease changes or is deleted. Returns whether that can change any status. */
   update(node: string, lease: LeaseSummary | undefined, nowMs: number): boolean {
-    const changed = this.#record(node, lease, nowMs, true);
-    if (changed) this.#speakers = undefined;
-    return changed;
+    return this.#record(node, lease, nowMs, true);
   }
 
   /** The Leases that are due to expire. */
@@ -88,9 +99,7 @@ export class BgpReports {
   /** Voids the node's report, unless its Lease is no longer overdue. */
   expire(node: string, nowMs: number): void {
     const entry = this.#entries.get(node);
-    if (entry === undefined || !isOverdue(entry, nowMs)) return;
-    this.#entries.set(node, { ...entry, expiresMs: undefined });
-    this.#speakers = undefined;
+    if (entry !== undefined && isOverdue(entry, nowMs)) this.#replace(node, { ...entry, expiresMs: undefined });
   }
 
   /** Gives a live Lease the full time again, because its renewals may have failed or been missed. */
@@ -99,7 +108,7 @@ export class BgpReports {
     if (entry?.expiresMs !== undefined) this.#entries.set(node, { ...entry, expiresMs: nowMs + LEASE_EXPIRY_MS });
   }
 
-  /** The live speakers that are not shutting down, sorted by node. */
+  /** The live speakers that are not shutting down, sorted by node. A change of routes alone keeps the array. */
   speakers(): readonly Speaker[] {
     this.#speakers ??= this.#live()
       .filter(({ lease }) => !lease.leaving)
@@ -107,9 +116,31 @@ export class BgpReports {
     return this.#speakers;
   }
 
+  summary(): SpeakerSummary {
+    if (this.#summary !== undefined) return this.#summary;
+    const speakers = this.speakers();
+    const established = speakers.flatMap(({ report }) => report?.sessions ?? []).filter((one) => one.isEstablished);
+    this.#summary = {
+      areAllConfirmed: speakers.every(({ isConfirmed }) => isConfirmed),
+      haveAllReported: speakers.every(({ report }) => report !== undefined),
+      connectedPeers: [...new Set(established.map(({ peer }) => peer))].sort(),
+    };
+    return this.#summary;
+  }
+
+  /** Those of `speakers` that announce the address, in no particular order. */
+  nodesAnnouncing(ip: Ip): IteratorObject<string> {
+    return this.#routes.nodesOf(ip).filter((node) => this.#entries.get(node)?.lease.leaving === false);
+  }
+
   /** Whether any live speaker, even one that is shutting down, has yet to withdraw the address. */
   isAnnounced(ip: Ip): boolean {
-    return this.#live().some((speaker) => announces(speaker, ip));
+    return this.#routes.nodesOf(ip).next().done !== true;
+  }
+
+  /** The addresses for which `nodesAnnouncing` or `isAnnounced` may have changed since the previous call. */
+  takeChangedAddresses(): AddressSet {
+    return this.#routes.takeChanged();
   }
 
   #live(): Entry[] {
@@ -117,15 +148,33 @@ export class BgpReports {
   }
 
   #record(node: string, lease: LeaseSummary | undefined, nowMs: number, isConfirmed: boolean): boolean {
-    if (lease === undefined || lease.instance === "") return this.#entries.delete(node);
     const before = this.#entries.get(node);
+    if (lease === undefined || lease.instance === "") {
+      if (before !== undefined) this.#replace(node, undefined);
+      return before !== undefined;
+    }
     const isSameReport = before?.lease.instance === lease.instance && before.lease.bgpJson === lease.bgpJson;
     const isSame = isSameReport && before.lease.leaving === lease.leaving;
     // Other processes also write to the Lease, which is no sign of life.
     if (isSame && before.lease.renewTime === lease.renewTime) return false;
     const report = isSameReport ? before.report : parseBgpReport(lease.bgpJson, lease.instance);
-    this.#entries.set(node, { node, lease, report, isConfirmed, expiresMs: nowMs + LEASE_EXPIRY_MS });
-    return !isSame || !before.isConfirmed || before.expiresMs === undefined;
+    const entry = { node, lease, report, isConfirmed, expiresMs: nowMs + LEASE_EXPIRY_MS };
+    const isRenewal = isSame && before.isConfirmed && before.expiresMs !== undefined;
+    if (isRenewal) this.#entries.set(node, entry);
+    else this.#replace(node, entry);
+    return !isRenewal;
+  }
+
+  #replace(node: string, after: Entry | undefined): void {
+    const before = this.#entries.get(node);
+    if (after === undefined) this.#entries.delete(node);
+    else this.#entries.set(node, after);
+    // A speaker that begins to shut down changes `nodesAnnouncing` for all its addresses.
+    if (before?.lease.leaving !== after?.lease.leaving) this.#routes.replace(node, routesOf(before), undefined);
+    this.#routes.replace(node, routesOf(before), routesOf(after));
+    if (withoutRoutes(before) === withoutRoutes(after)) return;
+    this.#speakers = undefined;
+    this.#summary = undefined;
   }
 }
 
@@ -133,16 +182,12 @@ function isOverdue({ expiresMs }: Entry, nowMs: number): boolean {
   return expiresMs !== undefined && expiresMs <= nowMs;
 }
 
-/** Uses binary search, because it runs for every pair of node and address. Speakers report their ranges in order. */
-export function announces({ report }: Speaker, { family, value }: Ip): boolean {
-  const ranges: readonly IpRange[] = report?.announced ?? [];
-  let [low, high] = [0, ranges.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    const range = ranges[middle] as IpRange;
-    if (range.family < family || (range.family === family && range.last < value)) low = middle + 1;
-    else if (range.family > family || range.first > value) high = middle;
-    else return true;
-  }
-  return false;
+function routesOf(entry: Entry | undefined): AddressSet | undefined {
+  return entry?.expiresMs === undefined ? undefined : entry.report?.announced;
+}
+
+/** A fingerprint of the entry's part in `speakers`. */
+function withoutRoutes(entry: Entry | undefined): string {
+  if (entry?.expiresMs === undefined || entry.lease.leaving) return "";
+  return JSON.stringify([entry.isConfirmed, { ...entry.report, announced: undefined }]);
 }

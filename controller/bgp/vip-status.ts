@@ -13,7 +13,7 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { holderOf } from "../plan/vip-release.ts";
-import { announces, type Speaker } from "./reports.ts";
+import type { BgpReports, SpeakerSummary } from "./reports.ts";
 
 const MAX_NAMES = 8;
 const LAYER2_CONDITIONS: ReadonlySet<string> = new Set(["Conflict", "Unreachable"]);
@@ -25,20 +25,22 @@ const LAYER2_CONDITIONS: ReadonlySet<string> = new Set(["Conflict", "Unreachable
 export function planVipStatus(
   vip: VirtualIP,
   peers: readonly BGPPeer[],
-  speakers: readonly Speaker[],
+  reports: BgpReports,
   nowText: string,
 ): JsonObject | undefined {
   const ip = ipOfVipName(vip.meta.name);
   // A write would only delay the deletion of a released address.
   if (ip === undefined || vip.services.length === 0) return undefined;
+  const speakers = reports.summary();
   // A new leader waits until it knows which speakers are alive. A wrong guess would cost two writes per address.
-  if (speakers.some(({ isConfirmed }) => !isConfirmed)) return undefined;
-  const announcing = speakers.filter((speaker) => announces(speaker, ip)).map(({ node }) => node);
-  const nodes = joinWithLimit(announcing, MAX_NAMES);
+  if (!speakers.areAllConfirmed) return undefined;
+  const announcing = [...reports.nodesAnnouncing(ip).take(MAX_NAMES + 1)];
+  // With a count, one speaker's restart would rewrite every VirtualIP, and every speaker would receive each write.
+  const nodes = announcing.length > MAX_NAMES ? `more than ${MAX_NAMES} nodes` : announcing.sort().join(", ");
   const status = nodes === (vip.bgpNodes ?? "") ? undefined : { bgp: nodes === "" ? null : { nodes } };
   // A layer 2 holder writes the conditions until it has released the address. So do speakers from before BGP mode,
   // which have no report.
-  const hasOtherWriter = usesLayer2(vip) || holderOf(vip) !== undefined || speakers.some(({ report }) => !report);
+  const hasOtherWriter = usesLayer2(vip) || holderOf(vip) !== undefined || !speakers.haveAllReported;
   if (vip.bgp === undefined || hasOtherWriter) return status;
   const announced = announcedCondition(vip, vip.bgp, announcing.length > 0, peers, speakers);
   const kept = vip.conditions.filter(({ type }) => !LAYER2_CONDITIONS.has(type));
@@ -52,7 +54,7 @@ function announcedCondition(
   rules: BgpRules,
   isAnnounced: boolean,
   peers: readonly BGPPeer[],
-  speakers: readonly Speaker[],
+  { connectedPeers }: SpeakerSummary,
 ): DesiredCondition {
   const type = "Announced";
   if (isAnnounced) return { type, status: "True", reason: "Announced", message: `${address} is announced by BGP` };
@@ -75,10 +77,7 @@ function announcedCondition(
     if (missing === "") return notAnnounced("NoPeer", "there is no BGPPeer. Create one for your router");
     return notAnnounced("NoPeer", `BGPPeer ${missing} not found. Create it, or correct bgp.peers of IPPool "${pool}"`);
   }
-  const hasSession = speakers.some(({ report }) =>
-    report?.sessions.some(({ peer, isEstablished }) => isEstablished && names.includes(peer)),
-  );
-  if (!hasSession) {
+  if (!connectedPeers.some((peer) => names.includes(peer))) {
     const cause = `no session to BGPPeer ${joinWithLimit(names.toSorted(), MAX_NAMES)} is established`;
     return notAnnounced("NoSession", `${cause}. To see why, run kubectl get bgpp`);
   }

@@ -2,12 +2,14 @@
  * Writes the status of BGPPeers and of VirtualIPs that use BGP, from the reports in the speakers' Leases. While there is
  * no such object, it ignores the Leases.
  *
- * Its work queue keys are `bgp:peer:NAME` and `bgp:vip:NAME` for one status, `bgp:scan` to find the VirtualIPs that a
- * changed report affects, and `bgp:expire` to expire Leases.
+ * Its work queue keys are `bgp:peer:NAME` and `bgp:vip:NAME` for one status, `bgp:scan` to find the objects that changed
+ * reports affect, and `bgp:expire` to expire Leases.
  */
+import type { Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
@@ -15,7 +17,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { type PeerWithStatus, planPeerStatus } from "../bgp/peer-status.ts";
-import { BgpReports, type LeaseSummary, parseLeaseSummary } from "../bgp/reports.ts";
+import { BgpReports, type LeaseSummary, parseLeaseSummary, type Speaker } from "../bgp/reports.ts";
 import { planVipStatus } from "../bgp/vip-status.ts";
 import { bgpAddressesUnannounced, bgpSessions, bgpSessionsEstablished } from "../metrics.ts";
 import type { Warning } from "../plan/events.ts";
@@ -26,7 +28,7 @@ import { ignoreNotFound, patchStatus } from "./writes.ts";
 
 /** Per object. */
 const MIN_WRITE_INTERVAL_MS = 1_000;
-/** A scan visits every pair of node and address, and one new route changes the reports of all nodes. */
+/** One new route changes the reports of all nodes, and one scan handles them together. */
 const MIN_SCAN_INTERVAL_MS = 200;
 
 export interface BgpReconcilerDeps {
@@ -44,13 +46,14 @@ export interface BgpReconcilerDeps {
 
 export class BgpReconciler {
   readonly #deps: BgpReconcilerDeps;
-  /** The names of the VirtualIPs that use BGP or still have a BGP status. */
-  readonly #vipNames = new Set<string>();
+  /** The addresses of the VirtualIPs that use BGP or still have a BGP status, by name. */
+  readonly #addresses = new Map<string, Ip | undefined>();
   /** The subset of those that should have a route, but whose status names no node. */
   readonly #unannounced = new Set<string>();
   /** When each status was last written, by `peer:NAME` or `vip:NAME`. Bounded by the number of those objects. */
   readonly #lastWriteMs = new Map<string, number>();
-  #lastScanMs = Number.NEGATIVE_INFINITY;
+  /** `shared` is a fingerprint of what the statuses of all VirtualIPs depend on. */
+  #lastScan: { readonly atMs: number; readonly speakers: readonly Speaker[]; readonly shared: string } | undefined;
   /** Undefined while BGP is not in use, or this process is not the leader. */
   #reports: BgpReports | undefined;
 
@@ -65,9 +68,10 @@ export class BgpReconciler {
   }
 
   clear(): void {
-    this.#vipNames.clear();
+    this.#addresses.clear();
     this.#lastWriteMs.clear();
     this.#reports = undefined;
+    this.#lastScan = undefined;
     this.#unannounced.clear();
     bgpAddressesUnannounced.set({}, 0);
     for (const { meta } of this.#deps.bgpPeers.list()) updateSessionMetrics(meta.name, undefined);
@@ -82,8 +86,8 @@ export class BgpReconciler {
 
   onVip(name: string): void {
     const vip = this.#deps.vips.get(name);
-    if (vip?.bgp !== undefined || vip?.bgpNodes !== undefined) this.#vipNames.add(name);
-    else if (!this.#vipNames.delete(name)) return;
+    if (vip?.bgp !== undefined || vip?.bgpNodes !== undefined) this.#addresses.set(name, ipOfVipName(name));
+    else if (!this.#addresses.delete(name)) return;
     if (vip !== undefined && isUnannounced(vip)) this.#unannounced.add(name);
     else this.#unannounced.delete(name);
     bgpAddressesUnannounced.set({}, this.#unannounced.size);
@@ -96,9 +100,7 @@ export class BgpReconciler {
     if (this.#reports === undefined) return;
     const { leases, clock, namespace, enqueue } = this.#deps;
     const node = key.slice(`${namespace}/${speakerLeaseName("")}`.length);
-    if (!this.#reports.update(node, leases.get(key), clock.monotonicMs())) return;
-    this.#enqueueStatusUpdates();
-    enqueue("bgp:expire");
+    if (this.#reports.update(node, leases.get(key), clock.monotonicMs())) enqueue("bgp:scan");
   }
 
   /** Call it when the API server fails to respond, since the speakers probably cannot renew their Leases either. */
@@ -119,13 +121,13 @@ export class BgpReconciler {
     const reports = this.#reports;
     if (reports === undefined) return DONE;
     if (key === "expire") return this.#expireLeases(reports);
-    if (key === "scan") return this.#scanVips(reports, nowText);
+    if (key === "scan") return this.#scan(reports, nowText);
     const { bgpPeers, vips, warn } = this.#deps;
     const name = key.slice(key.indexOf(":") + 1);
     const peer = key.startsWith("peer:") ? bgpPeers.get(name) : undefined;
-    const vip = key.startsWith("vip:") && this.#vipNames.has(name) ? vips.get(name) : undefined;
+    const vip = key.startsWith("vip:") && this.#addresses.has(name) ? vips.get(name) : undefined;
     if (vip !== undefined) {
-      const status = planVipStatus(vip, bgpPeers.list(), reports.speakers(), nowText);
+      const status = planVipStatus(vip, bgpPeers.list(), reports, nowText);
       return status === undefined ? DONE : this.#writeStatus(key, "virtualips", vip.meta, status);
     }
     if (peer === undefined) {
@@ -145,30 +147,30 @@ export class BgpReconciler {
 
   #startOrStopTracking(): void {
     const { bgpPeers, leases, clock, enqueue } = this.#deps;
-    if (this.#vipNames.size === 0 && bgpPeers.list().length === 0) this.clear();
+    if (this.#addresses.size === 0 && bgpPeers.list().length === 0) this.clear();
     else if (this.#reports === undefined) {
       this.#reports = new BgpReports(leases.list(), clock.monotonicMs());
       enqueue("bgp:expire");
     }
   }
 
-  #enqueueStatusUpdates(): void {
-    for (const { meta } of this.#deps.bgpPeers.list()) this.#deps.enqueue(`bgp:peer:${meta.name}`);
-    this.#deps.enqueue("bgp:scan");
-  }
-
-  #scanVips(reports: BgpReports, nowText: string): Outcome {
+  #scan(reports: BgpReports, nowText: string): Outcome {
     const { vips, bgpPeers, clock, enqueue } = this.#deps;
-    const now = clock.monotonicMs();
-    const waitMs = this.#lastScanMs + MIN_SCAN_INTERVAL_MS - now;
+    const [last, now] = [this.#lastScan, clock.monotonicMs()];
+    const waitMs = (last?.atMs ?? Number.NEGATIVE_INFINITY) + MIN_SCAN_INTERVAL_MS - now;
     if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
-    this.#lastScanMs = now;
-    const peers = bgpPeers.list();
-    for (const name of this.#vipNames) {
-      const vip = vips.get(name);
+    const [peers, speakers] = [bgpPeers.list(), reports.speakers()];
+    const shared = JSON.stringify([peers.map(({ meta }) => meta.name), reports.summary()]);
+    this.#lastScan = { atMs: now, speakers, shared };
+    if (speakers !== last?.speakers) for (const { meta } of peers) enqueue(`bgp:peer:${meta.name}`);
+    enqueue("bgp:expire");
+    const changed = reports.takeChangedAddresses();
+    for (const [name, ip] of this.#addresses) {
+      const isAffected = shared !== last?.shared || (ip !== undefined && includesIp(changed, ip));
+      const vip = isAffected ? vips.get(name) : undefined;
       if (vip === undefined) continue;
       if (isBeingReleased(vip) && !this.isRouted(vip)) enqueue(`vip:${name}`);
-      else if (planVipStatus(vip, peers, reports.speakers(), nowText) !== undefined) enqueue(`bgp:vip:${name}`);
+      else if (planVipStatus(vip, peers, reports, nowText) !== undefined) enqueue(`bgp:vip:${name}`);
     }
     return DONE;
   }
@@ -182,7 +184,7 @@ export class BgpReconciler {
       if (current !== undefined && current.renewTime !== renewTime) reports.postponeExpiry(node, clock.monotonicMs());
       else {
         reports.expire(node, clock.monotonicMs());
-        this.#enqueueStatusUpdates();
+        this.#deps.enqueue("bgp:scan");
       }
     }
     const afterMs = reports.nextExpiryMs() - clock.monotonicMs();

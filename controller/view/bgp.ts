@@ -1,6 +1,6 @@
 /** Reads what the speakers report about BGP in their Leases: their sessions and the addresses that they announce. */
 import { parseIp } from "../../lib/address/ip.ts";
-import { rangeContains } from "../../lib/address/range.ts";
+import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } from "../../lib/model/bgp/report.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
@@ -46,9 +46,7 @@ export function listBgpReports(view: LeaseView): readonly NodeReport[] {
 export function bgpNodesOf(reports: readonly NodeReport[], { address }: VirtualIP): readonly string[] {
   if (reports.length === 0) return [];
   const ip = parseIp(address);
-  return reports
-    .filter(({ announced }) => ip.ok && announced.some((range) => rangeContains(range, ip.value)))
-    .map(({ node }) => node);
+  return reports.filter(({ announced }) => ip.ok && includesIp(announced, ip.value)).map(({ node }) => node);
 }
 
 export function listSessions(reports: readonly NodeReport[]): readonly NodeSession[] {

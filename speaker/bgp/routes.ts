@@ -6,11 +6,11 @@
 import { formatIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr } from "../../lib/address/range.ts";
 import { mergeAttributes, type RouteAttributes } from "../../lib/model/bgp/attributes.ts";
-import type { BGPPeer, ConnectedNode } from "../../lib/model/bgp/peer.ts";
+import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import { type BgpRules, type RouteRule, routeRules } from "../../lib/model/bgp/rules.ts";
 import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { type AddressEndpoints, addressEndpoints, type ServiceEndpoints } from "../eligibility/endpoints.ts";
+import { addressEndpoints, type ServiceEndpoints } from "../eligibility/endpoints.ts";
 import { lastResortRank, type NodeObjectInfo, nodeExclusion } from "../eligibility/node.ts";
 import { hashText } from "./hash.ts";
 
@@ -21,14 +21,6 @@ export interface OwnNode {
   readonly strictExcludeLabel: boolean;
   /** Whether kube-proxy has been ready at some time, so that the node has forwarding rules. */
   readonly wasProxyReady: boolean;
-}
-
-export interface RouteInputs {
-  readonly node: OwnNode;
-  readonly peers: readonly BGPPeer[];
-  readonly vips: readonly VirtualIP[];
-  /** By `namespace/name` of the Service. */
-  readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
 }
 
 /** Added to the rank of a node that cannot forward traffic, which puts it behind even a drained node. */
@@ -44,6 +36,16 @@ export function rankOf({ info, strictExcludeLabel, wasProxyReady }: OwnNode): nu
   return lastResortRank(info) + (canForward ? 0 : CANNOT_FORWARD_RANK);
 }
 
+/** What this node announces on behalf of one address. */
+export interface AddressPlan {
+  readonly address: string;
+  readonly routes: readonly { readonly peer: string; readonly prefix: string; readonly attributes: RouteAttributes }[];
+  /** The `selectorKey` of each of the address's node selectors that matches this node. */
+  readonly selectors: readonly string[];
+  /** Whether a change to the BGPPeers' `connectedNodes` can change `routes`. */
+  readonly dependsOnOtherNodes: boolean;
+}
+
 export interface RoutePlan {
   /** By the name of the BGPPeer. See `Routes`. */
   readonly routes: ReadonlyMap<string, Map<string, RouteAttributes>>;
@@ -53,43 +55,62 @@ export interface RoutePlan {
   readonly selectors: readonly string[] | undefined;
 }
 
-export function planRoutes({ node, peers, vips, endpoints }: RouteInputs): RoutePlan {
+/** @param endpoints By `namespace/name` of the Service. */
+export function createAddressPlanner(
+  node: OwnNode,
+  peers: readonly BGPPeer[],
+  endpoints: ReadonlyMap<string, ServiceEndpoints>,
+): (vip: VirtualIP) => AddressPlan {
   const matchesNode = (selector: LabelSelector | undefined) => matchesSelector(selector, node.info?.labels ?? {});
-  const selectors = vips
-    .flatMap(({ bgp }) => bgp?.routes ?? [])
-    .flatMap(({ nodeSelector }) => (nodeSelector && matchesNode(nodeSelector) ? [selectorKey(nodeSelector)] : []));
-  const plan: RoutePlan = {
-    routes: new Map(peers.map(({ meta }) => [meta.name, new Map()])),
-    aggregates: new Map(),
-    selectors: selectors.length === 0 ? undefined : [...new Set(selectors)].sort(),
-  };
-  const rank = rankOf(node);
-  if (rank === undefined) return plan;
-  // Routers in different ASes may serve different clients, so a better node replaces this one only within an AS.
-  const peersByAs = [...Map.groupBy(peers, ({ asn }) => asn).values()];
-  for (const vip of vips) {
+  const nodeRank = rankOf(node);
+  const betterPeers = new Map<number, readonly (readonly BGPPeer[])[]>();
+  return (vip) => {
     const { bgp, address } = vip;
-    if (bgp === undefined) continue;
-    const serviceEndpoints = addressEndpoints(vip, address.includes(":") ? 6 : 4, endpoints);
-    // An aggregate would also draw a Local address's traffic to nodes that have none of its pods.
-    const isLocal = serviceEndpoints.readyNodes !== undefined;
-    const wanting = peersByAs.filter((sameAs) => shouldAnnounce(node.name, rank, serviceEndpoints, bgp, sameAs));
-    for (const { meta } of wanting.flat())
-      for (const rule of routeRules(bgp, meta.name).filter(({ nodeSelector }) => matchesNode(nodeSelector)))
-        addRoute(plan, meta.name, address, isLocal ? address : prefixOf(address, rule), rule.attributes);
+    const selectors = (bgp?.routes ?? []).flatMap(({ nodeSelector }) =>
+      nodeSelector && matchesNode(nodeSelector) ? [selectorKey(nodeSelector)] : [],
+    );
+    // Both sets are undefined with externalTrafficPolicy Cluster, where every node can serve the address.
+    const { hasAny, readyNodes, servingNodes } = addressEndpoints(vip, address.includes(":") ? 6 : 4, endpoints);
+    if (bgp === undefined || nodeRank === undefined || !hasAny || servingNodes?.has(node.name) === false)
+      return { address, routes: [], selectors, dependsOnOtherNodes: false };
+    // A node whose last pod is terminating is worse than any node with a ready pod.
+    const rank = readyNodes?.has(node.name) === false ? Number.POSITIVE_INFINITY : nodeRank;
+    const routes = betterPeers
+      .getOrInsertComputed(rank, () => withBetterNodes(peers, node.name, rank))
+      .filter((sameAs) => !sameAs.some((peer) => hasReplacement(peer, bgp, readyNodes)))
+      .flat()
+      .flatMap(({ meta: { name: peer } }) =>
+        routeRules(bgp, peer)
+          .filter(({ nodeSelector }) => matchesNode(nodeSelector))
+          // An aggregate would also draw a Local address's traffic to nodes that have none of its pods.
+          .map((rule) => ({
+            peer,
+            prefix: readyNodes ? address : prefixOf(address, rule),
+            attributes: rule.attributes,
+          })),
+      );
+    return { address, routes, selectors, dependsOnOtherNodes: rank > 0 };
+  };
+}
+
+export function mergePlans(peers: readonly BGPPeer[], plans: Iterable<AddressPlan>): RoutePlan {
+  const routes = new Map(peers.map(({ meta }) => [meta.name, new Map<string, RouteAttributes>()]));
+  const aggregates = new Map<string, Set<string>>();
+  const selectors = new Set<string>();
+  for (const plan of plans) {
+    for (const key of plan.selectors) selectors.add(key);
+    for (const { peer, prefix, attributes } of plan.routes) {
+      const toPeer = routes.get(peer);
+      toPeer?.set(prefix, mergeAttributes(toPeer.get(prefix) ?? attributes, attributes));
+      if (prefix !== plan.address) aggregates.getOrInsertComputed(prefix, () => new Set()).add(plan.address);
+    }
   }
-  return plan;
+  return { routes, aggregates, selectors: selectors.size === 0 ? undefined : [...selectors].sort() };
 }
 
 /** A short name for a node selector that is the same on every node. */
 export function selectorKey(selector: LabelSelector): string {
   return hashText(JSON.stringify(selector)).toString(16);
-}
-
-function addRoute(plan: RoutePlan, peer: string, address: string, prefix: string, attributes: RouteAttributes): void {
-  const routes = plan.routes.get(peer);
-  routes?.set(prefix, mergeAttributes(routes.get(prefix) ?? attributes, attributes));
-  if (prefix !== address) plan.aggregates.set(prefix, (plan.aggregates.get(prefix) ?? new Set<string>()).add(address));
 }
 
 function prefixOf(address: string, { prefixLength }: RouteRule): string {
@@ -100,25 +121,29 @@ function prefixOf(address: string, { prefixLength }: RouteRule): string {
   return cidr.ok ? `${formatIp({ family, value: cidrRange(cidr.value).first })}/${length}` : address;
 }
 
-function shouldAnnounce(
-  node: string,
-  rank: number,
-  endpoints: AddressEndpoints,
+/**
+ * The BGPPeers grouped by AS, each with only those connected nodes that are better than `rank`. Routers in different ASes
+ * may serve different clients, so a better node replaces this one only within an AS.
+ */
+function withBetterNodes(peers: readonly BGPPeer[], node: string, rank: number): readonly (readonly BGPPeer[])[] {
+  const narrowed = peers.map((peer) => ({
+    ...peer,
+    connectedNodes: peer.connectedNodes.filter((other) => other.rank < rank && other.name !== node),
+  }));
+  return [...Map.groupBy(narrowed, ({ asn }) => asn).values()];
+}
+
+/** Whether one of the BGPPeer's connected nodes can announce the address to it. */
+function hasReplacement(
+  { meta, connectedNodes }: BGPPeer,
   rules: BgpRules,
-  peers: readonly BGPPeer[],
+  readyNodes: ReadonlySet<string> | undefined,
 ): boolean {
-  // Both sets are undefined with externalTrafficPolicy Cluster, where every node can serve the address.
-  const { hasAny, readyNodes, servingNodes } = endpoints;
-  if (!hasAny || servingNodes?.has(node) === false) return false;
-  // A node whose last pod is terminating is worse than any node with a ready pod.
-  const ownRank = readyNodes?.has(node) === false ? Number.POSITIVE_INFINITY : rank;
-  if (ownRank === 0) return true;
-  const isBetter = (other: ConnectedNode) =>
-    other.rank < ownRank && other.name !== node && readyNodes?.has(other.name) !== false;
-  return !peers.some(({ meta, connectedNodes }) =>
-    routeRules(rules, meta.name).some(({ nodeSelector }) => {
-      const key = nodeSelector && selectorKey(nodeSelector);
-      return connectedNodes.some((other) => isBetter(other) && (key === undefined || other.selectors?.includes(key)));
-    }),
-  );
+  if (connectedNodes.length === 0) return false;
+  return routeRules(rules, meta.name).some(({ nodeSelector }) => {
+    const key = nodeSelector && selectorKey(nodeSelector);
+    return connectedNodes.some(
+      ({ name, selectors }) => readyNodes?.has(name) !== false && (key === undefined || selectors?.includes(key)),
+    );
+  });
 }

@@ -1337,8 +1337,8 @@ spec:
                     nodes:
                       type: string
                       description: >-
-                        Nodes that announce a route to the address, as one string for display by kubectl get. Names at
-                        most 8 nodes and counts the rest.
+                        Nodes that announce a route to the address, as one string for display by kubectl get. With
+                        more than 8 nodes, it names none.
                       maxLength: 4096
                 holder:
                   type: object

@@ -2,15 +2,11 @@
  * What a speaker reports about BGP in its Lease. The controller turns the reports into the status of BGPPeers and
  * VirtualIPs, so that those objects have one writer however many nodes there are.
  */
-import { compareIps, formatIp, type Ip } from "../../address/ip.ts";
-import { type IpRange, parseRange } from "../../address/range.ts";
 import { asBoolean, asInteger, asText, fields, items, parseJson, texts } from "../decode.ts";
+import { type AddressSet, formatAddressSet, parseAddressSet } from "./address-set.ts";
 
 /** A speaker writes the annotation from the time that it first sees a BGPPeer or a VirtualIP with a `bgp` block. */
 export const BGP_ANNOTATION = "berth.dev/bgp";
-
-/** With this many IPv6 addresses, the annotation takes 170 KB of an object's 256 KB of annotations at the very most. */
-const RANGES_MAX = 2_000;
 
 export interface SessionReport {
   /** The name of the BGPPeer. */
@@ -44,15 +40,12 @@ export interface BgpReport {
    * The addresses that the node has announced on at least one session and not withdrawn. An aggregate counts only for
    * the addresses on whose behalf it is announced.
    */
-  readonly announced: readonly IpRange[];
+  readonly announced: AddressSet;
 }
 
 /** Equal reports give equal text. */
 export function serializeBgpReport(report: BgpReport): string {
-  const announced = report.announced.map(({ family, first, last }) =>
-    [...new Set([first, last])].map((value) => formatIp({ family, value })).join("-"),
-  );
-  return JSON.stringify({ ...report, announced });
+  return JSON.stringify({ ...report, announced: formatAddressSet(report.announced) });
 }
 
 /**
@@ -76,21 +69,6 @@ export function parseBgpReport(text: string | undefined, instance: string): BgpR
         message: asText(session["message"]) ?? "",
         isBfdUp: asBoolean(session["isBfdUp"]),
       })),
-    announced: texts(report["announced"]).flatMap((item) => {
-      const range = parseRange(item.includes("-") ? item : `${item}-${item}`);
-      return range.ok ? [range.value] : [];
-    }),
+    announced: parseAddressSet(texts(report["announced"])),
   };
-}
-
-/** Merges consecutive addresses into sorted ranges. Beyond RANGES_MAX ranges, the highest addresses are left out. */
-export function toRanges(ips: readonly Ip[]): readonly IpRange[] {
-  const ranges: IpRange[] = [];
-  for (const { family, value } of ips.toSorted(compareIps)) {
-    const previous = ranges.at(-1);
-    if (previous?.family === family && value <= previous.last + 1n)
-      ranges[ranges.length - 1] = { ...previous, last: value };
-    else ranges.push({ family, first: value, last: value });
-  }
-  return ranges.slice(0, RANGES_MAX);
 }

@@ -2,21 +2,22 @@
  * Connects the BGP engine to the cluster: watches BGPPeers, gives the engine this node's sessions and routes, and passes
  * its state on for the node's Lease. Only the process that holds the Lease opens sessions.
  */
-import { parseIp } from "../../../lib/address/ip.ts";
+import { isDeepStrictEqual } from "node:util";
 import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
 import { type BGPPeer, parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
-import { BGP_ANNOTATION, parseBgpReport, serializeBgpReport, toRanges } from "../../../lib/model/bgp/report.ts";
+import { BGP_ANNOTATION, parseBgpReport, serializeBgpReport } from "../../../lib/model/bgp/report.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { systemScheduler } from "../../../lib/runtime/scheduler.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
+import { AnnouncedAddresses } from "../announced-addresses.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
-import { type OwnNode, planRoutes, type RoutePlan, rankOf } from "../routes.ts";
+import { RoutePlanner } from "../route-planner.ts";
+import { type OwnNode, type RoutePlan, rankOf } from "../routes.ts";
 import { describeLostPeer, planSessions, reportSessions, type SessionPlan } from "../sessions.ts";
 import { PasswordWatcher } from "./password-watcher.ts";
 import { RouterDiscovery } from "./router-discovery.ts";
@@ -42,16 +43,18 @@ export class BgpSpeaker {
   readonly #peers: Informer<BGPPeer>;
   readonly #passwords: PasswordWatcher;
   readonly #discovery: RouterDiscovery;
-  /** Only those with a `bgp` block. */
-  readonly #vips = new Map<string, VirtualIP>();
+  readonly #planner = new RoutePlanner();
   readonly #endpoints: SettledEndpoints;
   #node: OwnNode;
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
   #engine: BgpEngine | undefined;
-  #gateways: readonly string[] = [];
+  /** As of the last poll. Undefined unless a BGPPeer needs them, because reading a large routing table is slow. */
+  #gateways: readonly string[] | undefined;
   #sessions: readonly SessionStatus[] = [];
   #sessionPlan: SessionPlan = { configs: [], impossible: [], warnings: new Map() };
-  #plan: Omit<RoutePlan, "routes"> = { aggregates: new Map(), selectors: undefined };
+  /** What the engine was last configured from. `settings` is everything but the routes. */
+  #applied: { readonly plan: RoutePlan; readonly settings: unknown } | undefined;
+  readonly #announced = new AnnouncedAddresses();
   #report = "";
   #isSynced = false;
   #holdsLease = false;
@@ -63,7 +66,9 @@ export class BgpSpeaker {
     const { node: name, strictExcludeLabel } = options;
     this.#node = { name, info: undefined, strictExcludeLabel, wasProxyReady: false };
     const update = () => this.#scheduleUpdate();
-    this.#endpoints = new SettledEndpoints(name, options.deps.scheduler ?? systemScheduler, update);
+    this.#endpoints = new SettledEndpoints(name, options.deps.scheduler ?? systemScheduler, (service) => {
+      if (this.#planner.markStale(service)) update();
+    });
     // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.
     const watch = { path: apiPath(API_VERSION, "bgppeers"), isOptional: true, parse: parseBGPPeer };
     this.#peers = createInformer(options.api, { ...watch, onChange: update, onSynced: update }, options.deps);
@@ -113,7 +118,9 @@ export class BgpSpeaker {
   poll(): void {
     if (this.#stopped !== undefined) return;
     this.#discovery.poll(this.#sessions);
-    if (this.#readGateways().join() !== this.#gateways.join()) this.#scheduleUpdate();
+    const before = this.#gateways;
+    this.#gateways &&= this.#options.readGateways();
+    if (!isDeepStrictEqual(before, this.#gateways)) this.#scheduleUpdate();
   }
 
   /** Closes all sessions for good. Only the first call's mode counts. */
@@ -130,13 +137,11 @@ export class BgpSpeaker {
   #apply(event: WatchEvent): boolean {
     switch (event.type) {
       case "virtual-ip":
-        if (event.vip?.bgp === undefined) return this.#vips.delete(event.name);
-        this.#vips.set(event.name, event.vip);
-        return true;
+        return this.#planner.setVip(event.name, event.vip);
       case "endpoints":
         // While a new process fills its caches, endpoints only seem new.
-        this.#endpoints.set(event.service, event.endpoints, this.#isSynced && this.#vips.size > 0);
-        return this.#vips.size > 0;
+        this.#endpoints.set(event.service, event.endpoints, this.#isSynced && this.#planner.isLocal(event.service));
+        return this.#planner.markStale(event.service);
       case "node":
         if (event.name !== this.#node.name) return false;
         this.#node = { ...this.#node, info: event.node };
@@ -166,57 +171,54 @@ export class BgpSpeaker {
     this.#planSessions();
     if (!this.#holdsLease) return;
     const peers = this.#peers.list();
-    if (this.#engine === undefined && (this.#passwords.isLoading || peers.length + this.#vips.size === 0)) return;
+    const isUnused = peers.length + this.#planner.addressCount === 0;
+    if (this.#engine === undefined && (this.#passwords.isLoading || isUnused)) return;
     this.#engine ??= this.#options.createEngine((sessions) => {
       this.#sessions = sessions;
+      this.#announced.update(sessions, this.#applied?.plan.aggregates);
       this.#publishReport();
     });
-    const node = this.#node;
-    const { configs } = this.#sessionPlan;
-    const endpoints = this.#endpoints.byService;
-    const { routes, ...plan } = planRoutes({ node, peers, vips: [...this.#vips.values()], endpoints });
-    this.#plan = plan;
-    const bfdOf = (name: string) => peers.find(({ meta }) => meta.name === name)?.bfd;
+    const plan = this.#planner.plan(this.#node, peers, this.#endpoints.byService);
+    const bfd = new Map(peers.map((peer) => [peer.meta.name, peer.bfd]));
+    const settings = [this.#sessionPlan, bfd];
+    const before = this.#applied;
+    if (plan === before?.plan && isDeepStrictEqual(settings, before.settings)) return;
+    this.#applied = { plan, settings };
     this.#engine.configure(
-      configs.map((config) => ({ config, routes: routes.get(config.peer) ?? new Map(), bfd: bfdOf(config.peer) })),
+      this.#sessionPlan.configs.map((config) => ({
+        config,
+        routes: plan.routes.get(config.peer) ?? new Map(),
+        bfd: bfd.get(config.peer),
+      })),
     );
+    // An address can join or leave an aggregate without any change to the sessions.
+    if (plan.aggregates.size > 0) this.#announced.update(this.#sessions, plan.aggregates);
     this.#publishReport();
   }
 
   #planSessions(): void {
     const { info } = this.#node;
     const peers = this.#peers.list().filter(({ nodeSelector }) => info && matchesSelector(nodeSelector, info.labels));
-    this.#gateways = this.#readGateways();
+    const needsGateways = peers.some(({ addresses, interfaceName }) => addresses.length === 0 && !interfaceName);
+    this.#gateways = needsGateways ? (this.#gateways ?? this.#options.readGateways()) : undefined;
     this.#sessionPlan = planSessions({
       peers,
-      gateways: this.#gateways,
+      gateways: this.#gateways ?? [],
       links: this.#discovery.update(peers.flatMap(({ interfaceName }) => interfaceName ?? [])),
       passwords: this.#passwords.update(peers),
     });
   }
 
-  /** Reads the kernel's routing tables only if a BGPPeer needs the default gateways. */
-  #readGateways(): readonly string[] {
-    const isNeeded = this.#peers
-      .list()
-      .some(({ addresses, interfaceName }) => addresses.length === 0 && !interfaceName);
-    return isNeeded ? this.#options.readGateways() : [];
-  }
-
   #publishReport(): void {
-    const { aggregates, selectors } = this.#plan;
-    const prefixes = new Set(this.#sessions.flatMap(({ announced }) => [...announced]));
-    const addresses = [...prefixes].flatMap((prefix) => [...(aggregates.get(prefix) ?? [prefix])]);
-    const ips = addresses.map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : []));
     const report = serializeBgpReport({
       instance: this.#options.instance,
       rank: rankOf(this.#node),
-      selectors,
+      selectors: this.#applied?.plan.selectors,
       sessions: reportSessions(
         this.#sessionPlan,
         this.#sessions.map(({ announced: _, ...session }) => session),
       ),
-      announced: toRanges(ips),
+      announced: this.#announced.set,
     });
     if (report === this.#report) return;
     this.#report = report;

@@ -18,9 +18,9 @@ export class SettledEndpoints {
   readonly #unsettled = new Map<string, ServiceEndpoints>();
   readonly #node: string;
   readonly #scheduler: Scheduler;
-  readonly #onSettled: () => void;
+  readonly #onSettled: (service: string) => void;
 
-  constructor(node: string, scheduler: Scheduler, onSettled: () => void) {
+  constructor(node: string, scheduler: Scheduler, onSettled: (service: string) => void) {
     this.#node = node;
     this.#scheduler = scheduler;
     this.#onSettled = onSettled;
@@ -37,7 +37,7 @@ export class SettledEndpoints {
         const actual = this.#unsettled.get(service);
         if (actual === undefined) return;
         this.#show(service, actual, (node, family) => accept(node) && endpoints[family].serving.has(node));
-        this.#onSettled();
+        this.#onSettled(service);
       });
     showAfter(OWN_NODE_DELAY_MS, (node) => node === this.#node);
     showAfter(OTHER_NODE_DELAY_MS, () => true);

@@ -1,9 +1,8 @@
 /** Drives the speaker's BGP side with cluster events, and checks what it asks of the engine and what it reports. */
 import { describe, expect, test } from "@jest/globals";
-import { formatRange } from "../../../lib/address/range.ts";
 import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import { BGP_ANNOTATION, parseBgpReport } from "../../../lib/model/bgp/report.ts";
-import type { Json, JsonObject } from "../../../lib/model/decode.ts";
+import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -198,6 +197,23 @@ describe("routes", () => {
     expect(announces).toEqual(row.announces);
   });
 
+  test("are not given to the engine again after a change that does not affect them", async () => {
+    const harness = new Harness();
+    await harness.start([peer("tor")]);
+    await harness.serve("Cluster", ["n2"]);
+    const [{ desired }, timers] = [harness, harness.time.pending];
+    harness.speaker.onWatchEvent({ type: "node", name: "n1", node: { ...HEALTHY, labels: { build: "2" } } });
+    const edited = { ...fields(peer("tor", {}, { n2: 0 })), metadata: { name: "tor", resourceVersion: "2" } };
+    harness.api.watches[0]?.handlers.onEvent("MODIFIED", edited);
+    for (const ready of [["n2"], ["n1", "n2"]]) {
+      const slice = { service: "ns/other", addressType: "IPv4", hasAny: true, ready, serving: ready } as const;
+      harness.speaker.onWatchEvent({ type: "endpoints", service: "ns/other", endpoints: mergeServiceSlices([slice]) });
+      await harness.serve("Cluster", ready);
+    }
+    expect(harness.desired).toBe(desired);
+    expect(harness.time.pending).toBe(timers);
+  });
+
   test("stay while kube-proxy restarts", async () => {
     const harness = new Harness();
     await harness.start([peer("tor", {}, { n2: 0 })]);
@@ -286,8 +302,21 @@ describe("the report", () => {
     const report = parseBgpReport(text, "i1");
     expect(report).toMatchObject({ rank: 1, sessions: [{ peer: "tor", isEstablished: true }] });
     expect(JSON.parse(text).announced).toEqual(["203.0.113.1-203.0.113.2", "203.0.113.9", "2001:db8::1"]);
-    expect(report?.announced.map(formatRange)).toHaveLength(3);
     expect(parseBgpReport(text, "i2")).toBeUndefined();
+  });
+
+  test("follows the addresses of an aggregate, and the withdrawal of routes", async () => {
+    const harness = new Harness();
+    await harness.start([peer("tor")]);
+    const announce = (...prefixes: string[]) => {
+      const session = { peer: "tor", address: "10.0.0.1", isEstablished: true, reason: "", message: "" };
+      harness.setSessions([{ ...session, announced: new Set(prefixes) }]);
+    };
+    announce("203.0.113.0/24", "198.51.100.1");
+    await harness.serve("Cluster", ["n2"], [], { bgp: { routes: [{ prefixLength: { ipv4: 24 } }] } });
+    expect(JSON.parse(harness.report).announced).toEqual(["198.51.100.1", ADDRESS]);
+    announce("203.0.113.0/24");
+    expect(JSON.parse(harness.report).announced).toEqual([ADDRESS]);
   });
 
   test("keeps a successor that may not list BGPPeers from taking over", async () => {

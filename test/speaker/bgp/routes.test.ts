@@ -4,7 +4,8 @@ import { parseCommunity } from "../../../lib/model/bgp/attributes.ts";
 import { parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
 import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { planRoutes, type RoutePlan } from "../../../speaker/bgp/routes.ts";
+import { RoutePlanner } from "../../../speaker/bgp/route-planner.ts";
+import type { RoutePlan } from "../../../speaker/bgp/routes.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import { must } from "../../controller/objects.ts";
 
@@ -30,17 +31,19 @@ function plan(routes: readonly JsonObject[], setup: Setup = {}): RoutePlan {
     ready: ["n1"],
     serving: ["n1"],
   }));
-  return planRoutes({
-    node: { name: "n1", info, strictExcludeLabel: false, wasProxyReady: true },
-    peers: ["a", "b"].map((name) =>
-      must(parseBGPPeer({ metadata: { name }, spec: { asn: 1 }, status: { connectedNodes } })),
-    ),
-    vips: Object.entries(addresses).map(([address, externalTrafficPolicy]) => {
-      const services = [{ namespace: "ns", name: "web", uid: "u", externalTrafficPolicy, ports: [] }];
-      return must(parseVirtualIP({ metadata: { name: address }, spec: { address, services, bgp: { routes } } }));
-    }),
-    endpoints: new Map([["ns/web", must(mergeServiceSlices(slices))]]),
-  });
+  const planner = new RoutePlanner();
+  for (const [address, externalTrafficPolicy] of Object.entries(addresses)) {
+    const services = [{ namespace: "ns", name: "web", uid: "u", externalTrafficPolicy, ports: [] }];
+    planner.setVip(
+      address,
+      parseVirtualIP({ metadata: { name: address }, spec: { address, services, bgp: { routes } } }),
+    );
+  }
+  return planner.plan(
+    { name: "n1", info, strictExcludeLabel: false, wasProxyReady: true },
+    ["a", "b"].map((name) => must(parseBGPPeer({ metadata: { name }, spec: { asn: 1 }, status: { connectedNodes } }))),
+    new Map([["ns/web", must(mergeServiceSlices(slices))]]),
+  );
 }
 
 const routesTo = (peer: string, { routes }: RoutePlan) => Object.fromEntries(must(routes.get(peer)));

@@ -1,7 +1,7 @@
 /** A test cluster with BGPPeers, and with speakers that renew their Leases and report about BGP in them. */
 import { type PeerWithStatus, parsePeerWithStatus } from "../../../../controller/bgp/peer-status.ts";
-import { parseIp } from "../../../../lib/address/ip.ts";
-import { BGP_ANNOTATION, type SessionReport, serializeBgpReport, toRanges } from "../../../../lib/model/bgp/report.ts";
+import { parseAddressSet } from "../../../../lib/model/bgp/address-set.ts";
+import { BGP_ANNOTATION, type SessionReport, serializeBgpReport } from "../../../../lib/model/bgp/report.ts";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { must } from "../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
@@ -38,8 +38,12 @@ export class BgpCluster extends TestCluster {
 
   report(node: string, { sessions = [UP], announced = [], rank = 0 }: ReportOptions = {}): void {
     if (!this.alive.has(node)) this.startSpeaker(node);
-    const ips = announced.map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : []));
-    const report = { instance: node, rank: rank === "never" ? undefined : rank, sessions, announced: toRanges(ips) };
+    const report = {
+      instance: node,
+      rank: rank === "never" ? undefined : rank,
+      sessions,
+      announced: parseAddressSet(announced),
+    };
     this.patchLease(node, { metadata: { annotations: { [BGP_ANNOTATION]: serializeBgpReport(report) } } });
   }
 

@@ -141,6 +141,19 @@ describe("a VirtualIP", () => {
     expect(announced(cluster)).toBe(`True Announced: ${ADDRESS} is announced by BGP`);
   });
 
+  test("is not rewritten when one of many nodes stops announcing it", async () => {
+    const cluster = await announcingCluster();
+    for (let node = 9; node > 1; node--) cluster.report(`m${node}`, { announced: [ADDRESS] });
+    await cluster.run();
+    const from = cluster.api.events.length;
+    cluster.report("m2", { sessions: [DOWN] });
+    await cluster.run();
+    expect([bgpNodes(cluster), cluster.writes("virtualips", from)]).toEqual([["more than 8 nodes"], 0]);
+    cluster.report("m3");
+    await cluster.run();
+    expect(bgpNodes(cluster)).toEqual(["m4, m5, m6, m7, m8, m9, n1, n2"]);
+  });
+
   test("says why no node announces it", async () => {
     const cluster = await announcingCluster();
     const expectAfter = async (change: () => void, text: string) => {
