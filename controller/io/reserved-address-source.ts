@@ -10,6 +10,7 @@ import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../lib/m
 import type { Clock } from "../../lib/runtime/clock.ts";
 import {
   allReservedAddresses,
+  awaitedNodes,
   collectReservedAddresses,
   findUnknownSubnets,
   likelyGateways,
@@ -26,7 +27,7 @@ export interface ReservedAddressCaches {
   readonly nodes: Cache<NodeAddressList>;
   /** The network annotations of the speakers' Leases, as unparsed JSON, by the Lease's `namespace/name`. */
   readonly leases: Cache<RawNodeNetworks>;
-  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly clock: Clock;
 }
 
 const EMPTY_HISTORY: ReservedHistory = { reserved: [], recentlyRemoved: [] };
@@ -43,6 +44,8 @@ export class ReservedAddressSource {
   readonly #renewedMs = new Map<string, number>();
   /** The nodes whose foreign hosts were included in the last `read`. */
   #reportingNodes: ReadonlySet<string> = new Set();
+  /** The wall time at which the last `read`'s `unknownSubnets` may become outdated. */
+  #unknownUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(caches: ReservedAddressCaches) {
     this.#caches = caches;
@@ -70,7 +73,10 @@ export class ReservedAddressSource {
       ...likelyGateways(allNodes, networks),
     ]);
     this.#history = updateReservedHistory(this.#history, reserved, nodeExists, clock.monotonicMs());
-    return { reserved: allReservedAddresses(this.#history), unknownSubnets: findUnknownSubnets(allNodes, networks) };
+    const awaited = awaitedNodes(allNodes, leases.list(), clock.wallMs());
+    const unknownSubnets = findUnknownSubnets(awaited, networks);
+    this.#unknownUntilMs = Math.min(...(unknownSubnets === undefined ? [] : awaited).map(({ untilMs }) => untilMs));
+    return { reserved: allReservedAddresses(this.#history), unknownSubnets };
   }
 
   /**
@@ -96,11 +102,13 @@ export class ReservedAddressSource {
 
   /**
    * Whether `read` must be called again: the temporary reservation of an address that was removed from a node has
-   * ended, or a speaker that reported foreign hosts has stopped renewing its Lease.
+   * ended, the wait for a Node's speaker has ended, or a speaker that reported foreign hosts has stopped renewing its
+   * Lease.
    */
   needsRefresh(): boolean {
     const now = this.#caches.clock.monotonicMs();
     return (
+      this.#unknownUntilMs <= this.#caches.clock.wallMs() ||
       this.#history.recentlyRemoved.some(({ untilMs }) => untilMs <= now) ||
       [...this.#reportingNodes].some((node) => !this.#isRecentlyRenewed(node))
     );

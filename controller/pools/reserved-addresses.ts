@@ -203,7 +203,28 @@ export interface UnknownSubnets {
   readonly explanation: string;
 }
 
-/** Returns undefined once the speaker of every Node has reported the subnets that it is connected to. */
+/** Long enough for a slow node to pull the image and start its speaker. */
+const SPEAKER_WAIT_MS = 600_000;
+
+/**
+ * The Nodes that may yet get a speaker, each with the wall time until which to wait for it. The wait begins when both the
+ * Node and any speaker's Lease exist, so that every controller and the CLI come to the same result.
+ */
+export function awaitedNodes(
+  nodes: readonly { readonly name: string; readonly creationTimestamp: string }[],
+  leases: readonly { readonly creationTimestamp: string }[],
+  wallMs: number,
+): readonly { readonly name: string; readonly untilMs: number }[] {
+  const installedMs = Math.min(...leases.map(({ creationTimestamp }) => Date.parse(creationTimestamp) || 0));
+  return nodes
+    .map(({ name, creationTimestamp }) => {
+      const sinceMs = Math.max(installedMs, Date.parse(creationTimestamp) || 0);
+      return { name, untilMs: sinceMs + SPEAKER_WAIT_MS };
+    })
+    .filter(({ untilMs }) => untilMs > wallMs);
+}
+
+/** Returns undefined once at least one speaker, and that of each of `nodes`, has reported its subnets. */
 export function findUnknownSubnets(
   nodes: readonly { readonly name: string }[],
   networks: readonly NodeNetworks[],
@@ -236,8 +257,8 @@ export function findUnknownSubnets(
  * or on a network where the nodes have no address. Only the user knows whether its first and last address are usable,
  * so Berth allocates them, and the user can list them in `spec.excluded`.
  *
- * If a Node never runs a speaker (one with another operating system, for example), the guessed addresses stay reserved.
- * The pool's status names that Node, and a Service can still request them explicitly.
+ * A Node that never runs a speaker (one outside the DaemonSet's nodeSelector, for example) counts only for
+ * SPEAKER_WAIT_MS. Meanwhile the pool's status names it, and a Service can request the guessed addresses explicitly.
  */
 export function guessSubnetEnds(
   runs: readonly { readonly first: bigint; readonly last: bigint }[],

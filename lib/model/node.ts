@@ -74,6 +74,8 @@ export interface NodeAddressList {
   readonly addresses: readonly string[];
   readonly podCIDRs: readonly string[];
   readonly labels: Labels;
+  /** In RFC 3339 format. */
+  readonly creationTimestamp: string;
   /** The value of the annotation berth.dev/log-level. */
   readonly logLevel: string | undefined;
 }
@@ -88,6 +90,7 @@ export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
     addresses: addresses.flatMap((item) => asText(fields(item)["address"]) ?? []),
     podCIDRs: texts(fields(fields(raw)["spec"])["podCIDRs"]),
     labels: textMap(meta["labels"]),
+    creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     logLevel: asText(fields(meta["annotations"])[LOG_LEVEL_ANNOTATION]),
   };
 }

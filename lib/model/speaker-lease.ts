@@ -284,6 +284,8 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
 /** The unparsed network annotations of a speaker's Lease. The Lease changes every few seconds, but these rarely do. */
 export interface RawNodeNetworks {
   readonly node: string;
+  /** The Lease's, in RFC 3339 format. */
+  readonly creationTimestamp: string;
   readonly interfacesJson: string;
   /** The foreign hosts that the Lease's current process reports; "" if it reports none. */
   readonly foreignHostsJson: string;
@@ -300,6 +302,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const isFromCurrentInstance = instance !== "" && fields(parseJson(foreignHostsJson))["instance"] === instance;
   return {
     node: name.slice(NAME_PREFIX.length),
+    creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
     foreignHostsJson: isFromCurrentInstance ? foreignHostsJson : "",
   };

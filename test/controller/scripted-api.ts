@@ -108,7 +108,7 @@ export class ScriptedApi {
       throw new KubeError("conflict", `${id} exists`, { status: 409, reason: "AlreadyExists" });
     this.#born++;
     const creationTimestamp = new Date(AGE_START + this.#born * 1000).toISOString();
-    const metadata = { ...meta, uid: `uid-${this.#born}`, creationTimestamp, generation: 1 };
+    const metadata = { creationTimestamp, ...meta, uid: `uid-${this.#born}`, generation: 1 };
     return this.#put(resource, key, { ...rest, metadata });
   }
 

@@ -46,6 +46,9 @@ const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
   bgppeers: parsePeerWithStatus,
 };
 
+/** The wall time at simulated time 0. */
+export const WALL_START_MS = Date.UTC(2026, 5, 1);
+
 /** A simulated controller process, with its possibly stale caches, its work queue and its calls in flight. */
 export class ControllerProcess {
   readonly pending: PendingCall[] = [];
@@ -93,7 +96,7 @@ export class ControllerProcess {
       serviceCidrs: this.#cache("servicecidrs"),
       bgpPeers: this.#cache("bgppeers"),
       enqueue: (key) => this.#queue.add(key, now()),
-      clock: { monotonicMs: now, wallMs: () => Date.UTC(2026, 5, 1) + now() },
+      clock: { monotonicMs: now, wallMs: () => WALL_START_MS + now() },
       isLeader: () => this.leader && !this.dead,
       warn,
       log,

@@ -32,7 +32,7 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
       namespaces: noCache,
       nodes: noCache,
       leases: noCache,
-      clock: { monotonicMs: () => 0 },
+      clock: { monotonicMs: () => 0, wallMs: () => 0 },
       enqueue: (key) => {
         told.push(key);
         onEnqueue(key);

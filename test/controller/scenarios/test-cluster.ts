@@ -10,7 +10,7 @@ import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { ControllerProcess } from "../crash/simulation.ts";
+import { ControllerProcess, WALL_START_MS } from "../crash/simulation.ts";
 import { must } from "../objects.ts";
 import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
 import { type ServiceBodyOptions, serviceBody } from "./service-body.ts";
@@ -114,7 +114,8 @@ export class TestCluster {
   node(name: string, ...addresses: readonly string[]): void {
     const status = { addresses: addresses.map((address) => ({ type: "InternalIP", address })) };
     const path = `${CORE}/nodes`;
-    if (this.api.get("nodes", name) === undefined) this.#create(path, { metadata: { name } });
+    const creationTimestamp = new Date(WALL_START_MS + this.now).toISOString();
+    if (this.api.get("nodes", name) === undefined) this.#create(path, { metadata: { name, creationTimestamp } });
     this.#patch(`${path}/${name}/status`, { status });
   }
 

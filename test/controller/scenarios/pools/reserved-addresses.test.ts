@@ -1,5 +1,6 @@
 /** Tests addresses that are in a pool but are reserved, permanently or for a time. */
 import { describe, expect, test } from "@jest/globals";
+import { awaitedNodes } from "../../../../controller/pools/reserved-addresses.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 describe("reserved addresses", () => {
@@ -304,6 +305,26 @@ describe("while one Node's speaker has not reported its subnets", () => {
     expect(scene.poolCondition("first")).toBe(
       "True Valid: Not allocatable: 10.0.0.0 (the network address of subnet 10.0.0.0/24), 10.0.0.3 (an address of node n2)",
     );
+  });
+
+  test("stops withholding addresses after ten minutes, and a new leader does not start again", async () => {
+    const scene = new TestCluster();
+    scene.node("no-speaker");
+    scene.pool("first", ["10.0.0.0/30"]);
+    await scene.settle(590_000);
+    expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 2 });
+    await scene.settle();
+    expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 4 });
+    scene.restart();
+    await scene.settle();
+    expect(scene.poolStatus("first")).toMatchObject({ availableIPv4: 4 });
+  });
+
+  test("counts those minutes from the first speaker's start if the Node is older", () => {
+    const nodes = [{ name: "old", creationTimestamp: "2020-01-01T00:00:00Z" }];
+    const leases = ["2026-01-01T00:05:00Z", "2026-01-01T00:00:00Z"].map((creationTimestamp) => ({ creationTimestamp }));
+    const awaitedAt = (time: string) => awaitedNodes(nodes, leases, Date.parse(`2026-01-01T${time}Z`)).length;
+    expect([awaitedAt("00:09:59"), awaitedAt("00:10:00")]).toEqual([1, 0]);
   });
 
   test("stops withholding addresses when that Node is deleted", async () => {
