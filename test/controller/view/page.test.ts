@@ -26,7 +26,7 @@ test("serves the same data as the status command, sorted for display", async () 
     problems: ["No speaker is running on n9. Check: kubectl -n berth-system get pods -o wide"],
     pools: [
       { name: "lan", use: [{ text: "2 of 2 IPv4", share: 1 }] },
-      { name: "large", use: [{ text: "0 of 254 IPv4" }, { text: "0 of a large IPv6 range" }] },
+      { name: "large", use: [{ text: "0 of 256 IPv4" }, { text: "0 of a large IPv6 range" }] },
     ],
     nodes: [
       { name: "n9", speaker: "missing", holds: 1 },
