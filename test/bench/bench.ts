@@ -19,6 +19,7 @@ import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
 import { API_SCALE, measureApiScale } from "./scale/api.ts";
 import { bgpScaleNames, measureBgpScale } from "./scale/bgp.ts";
+import { measureSpeakerScale, speakerScaleNames } from "./scale/speaker.ts";
 import { soakFigure } from "./soak/soak.ts";
 import { deleteFigure } from "./unannounced-services.ts";
 import { measureVersus, versusNames } from "./versus/measure.ts";
@@ -37,6 +38,7 @@ const allNames: readonly string[] = [
   START,
   ...ALLOCATIONS.map(([name]) => name),
   ...bgpScaleNames,
+  ...speakerScaleNames,
   ...responderNames,
   ...burstNames,
   API_SCALE,
@@ -56,6 +58,7 @@ async function main(only: string): Promise<void> {
   for (const [name, others] of ALLOCATIONS)
     if (chosen.has(name)) console.log(formatFigure({ name, unit: "us", ...measureAllocation(5_000, others) }));
   measureBgpScale(chosen);
+  measureSpeakerScale(chosen);
   const responder = responderNames.filter((name) => chosen.has(name));
   const bursts = burstNames.filter((name) => chosen.has(name));
   if (responder.length > 0) await measureResponder(new Set(responder));

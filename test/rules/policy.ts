@@ -163,6 +163,7 @@ export const entryPoints: readonly string[] = [
   "test/demo/{demo,pictures}.ts",
   "test/conformance/conformance.ts",
   "test/bench/bench.ts",
+  "test/bench/scale/speaker-process.ts",
   "test/bench/responder/{api.ts,inside.mjs}",
   "test/bench/versus/bare-node.{ts,cjs}",
   "test/bench/scale/bgp-process.ts",
