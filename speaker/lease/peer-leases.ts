@@ -140,12 +140,16 @@ export function getLeaseStatus(state: PeersState, node: string, now: number): Le
   const peer = state.peers.get(node);
   if (peer === undefined) return isWatchOutage(state, now) ? "unknown" : "absent";
   if (peer.present && peer.lease.instance === "") return "released";
-  const age = msSinceRenewal(state, node, now);
-  if (age === undefined) return "unknown";
-  if (age >= LEASE_EXPIRY_MS) return "expired";
+  if (isWatchOutage(state, now)) return "unknown";
+  if (now >= expiryMs(state, peer)) return "expired";
   // The age may be low only because it restarted after a watch outage. Without a recent renewal, the node may be alive
   // or dead.
   return peer.present && now - peer.changedMs < LEASE_EXPIRY_MS ? "fresh" : "unknown";
+}
+
+/** The status and the timer share this sum. A subtraction could round differently, and so miss the expiry. */
+function expiryMs(state: PeersState, peer: PeerLease): number {
+  return Math.max(peer.changedMs, state.countFromMs) + LEASE_EXPIRY_MS;
 }
 
 /** Whether the node has missed at least one renewal. False if its Lease is unknown or our watch is not working. */
@@ -259,8 +263,8 @@ function pruneStale(state: PeersState, now: number): PeersState {
 function finishStep(state: PeersState, now: number, effects: readonly PeersEffect[] = []): PeersStep {
   const watchAt = state.pendingRenewal === undefined ? 0 : state.pendingRenewal.sinceMs + WATCH_LAG_MAX_MS;
   let wakeAt = watchAt > now ? watchAt : Number.POSITIVE_INFINITY;
-  for (const { changedMs } of state.peers.values()) {
-    const expiresAt = Math.max(changedMs, state.countFromMs) + LEASE_EXPIRY_MS;
+  for (const peer of state.peers.values()) {
+    const expiresAt = expiryMs(state, peer);
     if (expiresAt > now && expiresAt < wakeAt) wakeAt = expiresAt;
   }
   return { state, effects, wakeAt: wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt };

@@ -95,6 +95,16 @@ describe("peer Leases", () => {
     expect(observer.effects).toEqual([]);
   });
 
+  test("a Lease has expired at the time of its timer, even if subtracting the times rounds down", () => {
+    const observer = new Observer();
+    observer.now = 6_384.1;
+    observer.renewed("n1", "n2");
+    observer.run(9_000, "n1");
+    observer.now = observer.wakeAt ?? 0;
+    expect(observer.now - 6_384.1).toBeLessThan(10_000);
+    expect(observer.verdict("n2")).toBe("expired");
+  });
+
   test("a Lease misses a renewal first, and expires after 10 s without one", () => {
     const observer = atRest();
     observer.run(4_500, "n1", "n3");
