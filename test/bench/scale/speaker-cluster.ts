@@ -10,7 +10,7 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { createLogger } from "../../../lib/runtime/log.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
-import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { type InterfaceInfo, usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { rendezvousWeight } from "../../../speaker/layer2/candidates/rendezvous.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
 import { Layer2Speaker } from "../../../speaker/layer2/io/layer2-speaker.ts";
@@ -39,12 +39,20 @@ const SILENT_API: KubeApi = {
   ...{ watch: () => ({ close: () => {} }), closeConnections: () => {} },
 };
 
+/** Besides the shared segment, each node has a subnet of its own for pods. */
+function interfacesOf(node: string): readonly InterfaceInfo[] {
+  const number = Number(node.slice(1));
+  const podAddress = { address: `10.${128 + (number >> 8)}.${number & 255}.1`, prefixLength: 24, metric: 0 };
+  return usableInterfaces([link(node, true), { ...link(node, true, 1), addresses: [podAddress] }]);
+}
+
 export class Cluster {
   readonly speakers: readonly string[];
   /** The speakers that have stopped renewing their Leases. */
   readonly dead = new Set<string>();
   readonly speaker: Layer2Speaker;
   readonly #shape: Shape;
+  readonly #interfaces: ReadonlyMap<string, readonly InterfaceInfo[]>;
   readonly #restarts = new Map<string, number>();
   #now = 0;
   #renewedMs = 0;
@@ -54,6 +62,7 @@ export class Cluster {
   constructor(shape: Shape) {
     this.#shape = shape;
     this.speakers = Array.from({ length: shape.speakers }, (_, index) => `n${index + 1}`);
+    this.#interfaces = new Map(this.speakers.map((name) => [name, interfacesOf(name)]));
     const send = (message: ToWorker): void => {
       serialize(message);
       if (message.type === "table") this.#unconfirmedGeneration = message.generation;
@@ -136,12 +145,10 @@ export class Cluster {
     return { type: "node", name, node: structuredClone(nodeObject({ ...changes, labels })) };
   }
 
-  /** A renewal of the node's Lease. Each node also has a subnet of its own for pods. */
+  /** A renewal of the node's Lease. */
   lease(name: string): SpeakerInput {
     const lease = speakerLease(name, `${name}/${this.#restarts.get(name) ?? 0}`, ++this.#revision);
-    const number = Number(name.slice(1));
-    const podAddress = { address: `10.${128 + (number >> 8)}.${number & 255}.1`, prefixLength: 24, metric: 0 };
-    const interfaces = usableInterfaces([link(name, true), { ...link(name, true, 1), addresses: [podAddress] }]);
+    const interfaces = this.#interfaces.get(name) ?? [];
     const nodeInfo = { ...lease.nodeInfo, interfaces, connectivity: { eth0: true }, segments: { eth0: OWN_NODE } };
     return { type: "lease", input: { type: "lease", lease: structuredClone({ ...lease, nodeInfo }) } };
   }
