@@ -35,9 +35,14 @@ export function byteLength(text: string): number {
 
 /** Joins the first `max` strings, and adds "and N more" if any are left out. */
 export function joinWithLimit(texts: readonly string[], max: number, separator: ", " | "; " = ", "): string {
-  const rest = texts.length - max;
+  return joinFirst(texts.slice(0, max), texts.length, separator);
+}
+
+/** Like joinWithLimit, for a caller that has only the first texts of `total`. */
+export function joinFirst(first: readonly string[], total: number, separator: ", " | "; " = ", "): string {
+  const rest = total - first.length;
   const more = rest > 0 ? `${separator === "; " ? ";" : ""} and ${rest} more` : "";
-  return `${texts.slice(0, max).join(separator)}${more}`;
+  return `${first.join(separator)}${more}`;
 }
 
 /** Time as a Kubernetes MicroTime: RFC 3339 with exactly six decimals. */

@@ -89,6 +89,14 @@ export interface AddressEndpoints {
   readonly servingNodes: ReadonlySet<string> | undefined;
 }
 
+/** Endpoints that exclude no node. */
+export const ANY_ENDPOINT: AddressEndpoints = {
+  hasServices: true,
+  hasAny: true,
+  readyNodes: undefined,
+  servingNodes: undefined,
+};
+
 export function addressEndpoints(
   vip: VirtualIP,
   family: Family,

@@ -11,6 +11,7 @@
  * when our next renewal is seen. Otherwise all nodes would look dead.
  */
 
+import { withChanges } from "../../lib/collections/sharded-map.ts";
 import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
 import { isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
@@ -182,7 +183,7 @@ function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersStat
   if (isSameVersion) return state;
   const wasRenewed = before?.present !== true || isRenewed(before.lease, lease);
   const changedMs = wasRenewed ? now : before.changedMs;
-  const peers = new Map(state.peers).set(lease.node, { lease, changedMs, present: true });
+  const peers = withChanges(state.peers, [[lease.node, { lease, changedMs, present: true }]]);
   const next = { ...state, peers, macs: updateMacs(state.macs, before, lease, now) };
   return lease.node === state.self ? onOwnLeaseSeen(next, now) : next;
 }
@@ -201,8 +202,8 @@ function onOwnLeaseSeen(state: PeersState, now: number): PeersState {
 function onGone(state: PeersState, node: string, now: number): PeersState {
   const peer = state.peers.get(node);
   if (peer?.present !== true) return state;
-  const peers = new Map(state.peers).set(node, { ...peer, changedMs: now, present: false });
-  return { ...state, peers, macs: markMacsAbsent(state.macs, node, now) };
+  const peers = withChanges(state.peers, [[node, { ...peer, changedMs: now, present: false }]]);
+  return { ...state, peers, macs: markMacsAbsent(state.macs, peer.lease, now) };
 }
 
 function onRenewed(state: PeersState, resourceVersion: string, now: number): PeersState {
@@ -227,45 +228,59 @@ function updateMacs(
   now: number,
 ): PeersState["macs"] {
   if (before?.present === true && areMacsUpToDate(macs, before.lease, lease)) return macs;
-  const updated = new Map(markMacsAbsent(macs, lease.node, now));
-  for (const mac of lease.nodeInfo.interfaces.flatMap(interfaceMacs))
-    updated.set(mac, { node: lease.node, lastSeenMs: undefined });
-  return updated;
+  return withChanges(
+    before === undefined ? macs : markMacsAbsent(macs, before.lease, now),
+    listedMacs(lease).map((mac) => [mac, { node: lease.node, lastSeenMs: undefined }]),
+  );
+}
+
+function listedMacs(lease: SpeakerLease): readonly string[] {
+  return lease.nodeInfo.interfaces.flatMap(interfaceMacs);
 }
 
 /** Fast path: a renewal nearly always lists the same MACs as before. */
 function areMacsUpToDate(macs: PeersState["macs"], before: SpeakerLease, lease: SpeakerLease): boolean {
-  const leaseMacs = lease.nodeInfo.interfaces.flatMap(interfaceMacs);
-  const isKnown = (mac: string): boolean => {
-    const known = macs.get(mac);
-    return known?.node === lease.node && known.lastSeenMs === undefined;
-  };
-  return leaseMacs.join() === before.nodeInfo.interfaces.flatMap(interfaceMacs).join() && leaseMacs.every(isKnown);
+  const leaseMacs = listedMacs(lease);
+  return leaseMacs.join() === listedMacs(before).join() && leaseMacs.every((mac) => isListedBy(macs, mac, lease.node));
 }
 
-function markMacsAbsent(macs: PeersState["macs"], node: string, now: number): PeersState["macs"] {
-  const entries = [...macs].map(([mac, known]): [string, KnownMac] =>
-    known.node === node && known.lastSeenMs === undefined ? [mac, { node, lastSeenMs: now }] : [mac, known],
+function isListedBy(macs: PeersState["macs"], mac: string, node: string): boolean {
+  const known = macs.get(mac);
+  return known?.node === node && known.lastSeenMs === undefined;
+}
+
+/** Marks the Lease's MACs as last seen now, except those that another node has listed since. */
+function markMacsAbsent(macs: PeersState["macs"], lease: SpeakerLease, now: number): PeersState["macs"] {
+  const { node } = lease;
+  const absent = listedMacs(lease).filter((mac) => isListedBy(macs, mac, node));
+  return withChanges(
+    macs,
+    absent.map((mac) => [mac, { node, lastSeenMs: now }]),
   );
-  return new Map(entries);
 }
 
 function pruneStale(state: PeersState, now: number): PeersState {
-  const staleMac = (known: KnownMac) => known.lastSeenMs !== undefined && now - known.lastSeenMs >= KNOWN_MAC_MS;
-  const stalePeer = (peer: PeerLease) => !peer.present && now - peer.changedMs >= KNOWN_MAC_MS;
-  const macs = new Map([...state.macs].filter(([, known]) => !staleMac(known)));
-  const peers = new Map([...state.peers].filter(([, peer]) => !stalePeer(peer)));
-  if (macs.size === state.macs.size && peers.size === state.peers.size) return state;
-  return { ...state, macs, peers };
+  const macs = without(state.macs, (known) => known.lastSeenMs !== undefined && now - known.lastSeenMs >= KNOWN_MAC_MS);
+  const peers = without(state.peers, (peer) => !peer.present && now - peer.changedMs >= KNOWN_MAC_MS);
+  return macs === state.macs && peers === state.peers ? state : { ...state, macs, peers };
+}
+
+function without<V>(map: ReadonlyMap<string, V>, isStale: (value: V) => boolean): ReadonlyMap<string, V> {
+  const stale = [...map].filter(([, value]) => isStale(value));
+  return withChanges(
+    map,
+    stale.map(([key]) => [key, undefined]),
+  );
 }
 
 /** Computes the next wake-up: when a Lease would expire, or when the watch would count as dead. */
 function finishStep(state: PeersState, now: number, effects: readonly PeersEffect[] = []): PeersStep {
   const watchAt = state.pendingRenewal === undefined ? 0 : state.pendingRenewal.sinceMs + WATCH_LAG_MAX_MS;
   let wakeAt = watchAt > now ? watchAt : Number.POSITIVE_INFINITY;
-  for (const peer of state.peers.values()) {
+  // This runs for every renewal, and `forEach` is much faster than iterating over a large map.
+  state.peers.forEach((peer) => {
     const expiresAt = expiryMs(state, peer);
     if (expiresAt > now && expiresAt < wakeAt) wakeAt = expiresAt;
-  }
+  });
   return { state, effects, wakeAt: wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt };
 }

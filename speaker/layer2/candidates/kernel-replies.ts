@@ -74,7 +74,7 @@ export function isAnsweredByKernel(
   { interfaces, local, localRoutes, arpIgnore }: KernelNetworkState,
 ): boolean {
   const linksWithAddress = local.get(vip.address) ?? [];
-  // Fast path for the usual case. This runs for thousands of addresses on every update.
+  // Fast path for the usual case. This runs for thousands of addresses whenever a link changes.
   if (linksWithAddress.length === 0 && localRoutes.length === 0) return false;
   const ip = parseIp(vip.address);
   if (!ip.ok || (linksWithAddress.length === 0 && !localRoutes.some((route) => rangeContains(route, ip.value))))

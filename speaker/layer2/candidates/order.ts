@@ -19,7 +19,7 @@ import { type AddressEndpoints, endpointExclusion } from "../../eligibility/endp
 import { type LastResortRank, lastResortRank, type NodeObjectInfo, nodeExclusion } from "../../eligibility/node.ts";
 import type { ExclusionReason, FaultReason } from "../reasons.ts";
 import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
-import { rendezvousWeight } from "./rendezvous.ts";
+import { rendezvousWeights } from "./rendezvous.ts";
 
 /** One node as this speaker sees it: its Node object and the state of its speaker's Lease. */
 export interface ClusterNode {
@@ -115,41 +115,103 @@ export interface AddressInfo {
   readonly endpoints: AddressEndpoints;
 }
 
+/** The candidates for one address, and what is needed to rank them. Ranking is left until a decision depends on it. */
+export interface Ranking {
+  /** By node name, in no particular order. */
+  readonly candidates: ReadonlyMap<string, Candidate>;
+  /** The node's rendezvous weight for the address. */
+  readonly weightOf: (node: string) => number;
+}
+
+/** Evaluates and ranks all nodes. A speaker avoids this cost per address by sharing the results (placer.ts). */
+export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode[]): Candidates {
+  const candidates = markIsolated(findCandidates(address, nodes));
+  const ordered = orderCandidates({ candidates, weightOf: rendezvousWeights(address.address) });
+  return { ordered, excluded: findExcluded(address, nodes) };
+}
+
+/** The nodes that may hold the address. None is marked as isolated yet. */
+export function findCandidates(address: AddressInfo, nodes: readonly ClusterNode[]): readonly Candidate[] {
+  return nodes.map((clusterNode) => evaluateNode(address, clusterNode)).filter((result) => typeof result !== "string");
+}
+
+/** The nodes that may not hold the address, sorted by name. */
+export function findExcluded(address: AddressInfo, nodes: readonly ClusterNode[]): readonly ExcludedNode[] {
+  const excluded: ExcludedNode[] = [];
+  for (const clusterNode of nodes) {
+    const reason = evaluateNode(address, clusterNode);
+    if (typeof reason === "string") excluded.push({ node: clusterNode.name, reason });
+  }
+  return excluded.sort((left, right) => compare(left.node, right.node));
+}
+
+/** Takes all candidates for an address, and returns them by node name with `isolated` set. */
+export function markIsolated(candidates: readonly Candidate[]): ReadonlyMap<string, Candidate> {
+  const anyHasConnectivity = candidates.some((candidate) => candidate.hasConnectivity === true);
+  const byNode = new Map<string, Candidate>();
+  for (const candidate of candidates) {
+    const isolated = anyHasConnectivity && candidate.hasConnectivity === false;
+    byNode.set(candidate.node, isolated ? { ...candidate, isolated, demoted: true } : candidate);
+  }
+  return byNode;
+}
+
 /**
- * Ranks the nodes that may hold the address. The criteria, most significant first:
+ * Negative if `left` ranks higher. The criteria, most significant first:
  * - isolated nodes come last;
  * - ordinary nodes come first, then nodes with the exclude label, then drained nodes;
  * - healthy nodes come before demoted ones;
  * - the pool's preference;
  * - rendezvous hashing of the address and the node name.
  */
-export function rankCandidates(address: AddressInfo, nodes: readonly ClusterNode[]): Candidates {
-  const ordered: (Candidate & { readonly weight: number })[] = [];
-  const excluded: ExcludedNode[] = [];
-  for (const clusterNode of nodes) {
-    const result = evaluateNode(address, clusterNode);
-    if (typeof result === "string") excluded.push({ node: clusterNode.name, reason: result });
-    else ordered.push({ ...result, weight: rendezvousWeight(address.address, clusterNode.name) });
+export function compareCandidates({ weightOf }: Ranking, left: Candidate, right: Candidate): number {
+  return (
+    Number(left.isolated) - Number(right.isolated) ||
+    left.lastResort - right.lastResort ||
+    Number(left.demoted) - Number(right.demoted) ||
+    right.preference - left.preference ||
+    weightOf(right.node) - weightOf(left.node) ||
+    compare(left.node, right.node)
+  );
+}
+
+/** All candidates, best first. */
+export function orderCandidates(ranking: Ranking): readonly Candidate[] {
+  return [...ranking.candidates.values()].sort((left, right) => compareCandidates(ranking, left, right));
+}
+
+export type CandidateFilter = (candidate: Candidate) => boolean;
+
+/** The first `limit` candidates that pass the filter, best first. With a small limit, this takes linear time. */
+export function bestCandidates(
+  ranking: Ranking,
+  limit: number,
+  filter: CandidateFilter = () => true,
+): readonly Candidate[] {
+  const best: Candidate[] = [];
+  for (const candidate of ranking.candidates.values()) {
+    if (!filter(candidate)) continue;
+    let index = best.length;
+    while (index > 0 && compareCandidates(ranking, candidate, best[index - 1] as Candidate) < 0) index -= 1;
+    if (index >= limit) continue;
+    best.splice(index, 0, candidate);
+    if (best.length > limit) best.pop();
   }
-  const anyHasConnectivity = ordered.some((entry) => entry.hasConnectivity === true);
-  const ranked = ordered.map((entry) =>
-    anyHasConnectivity && entry.hasConnectivity === false ? { ...entry, isolated: true, demoted: true } : entry,
-  );
-  ranked.sort(
-    (left, right) =>
-      Number(left.isolated) - Number(right.isolated) ||
-      left.lastResort - right.lastResort ||
-      Number(left.demoted) - Number(right.demoted) ||
-      right.preference - left.preference ||
-      right.weight - left.weight ||
-      compare(left.node, right.node),
-  );
-  excluded.sort((left, right) => compare(left.node, right.node));
-  return { ordered: ranked.map(({ weight: _, ...candidate }) => candidate), excluded };
+  return best;
+}
+
+/** The node's zero-based position among the candidates that pass the filter; -1 if it is not one of them. */
+export function rankOf(ranking: Ranking, node: string, filter: CandidateFilter = () => true): number {
+  const own = ranking.candidates.get(node);
+  if (own === undefined || !filter(own)) return -1;
+  let rank = 0;
+  for (const other of ranking.candidates.values())
+    if (compareCandidates(ranking, other, own) < 0 && filter(other)) rank += 1;
+  return rank;
 }
 
 /** Checks the rules in the order in which they are reported to the user: configuration first, then runtime state. */
-function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate | ExclusionReason {
+export function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate | ExclusionReason {
   const exclusion = clusterExclusion(address, clusterNode);
   if (exclusion !== undefined) return exclusion;
   const { speaker } = clusterNode;
@@ -181,8 +243,8 @@ function evaluateNode(address: AddressInfo, clusterNode: ClusterNode): Candidate
  * Whether the node is drained while another candidate is not. No address moves to such a node, even if a user requests
  * that with berth.dev/move-to.
  */
-export function isDrainedAndReplaceable(candidate: Candidate, ordered: readonly Candidate[]): boolean {
-  return candidate.lastResort === 2 && ordered.some((other) => other.lastResort < 2);
+export function isDrainedAndReplaceable(candidate: Candidate, candidates: Iterable<Candidate>): boolean {
+  return candidate.lastResort === 2 && [...candidates].some((other) => other.lastResort < 2);
 }
 
 /**

@@ -1,29 +1,15 @@
 /**
- * Computes the placement of an address from a snapshot of the API objects and the kernel's state: which nodes may hold
- * (announce) it, whether this node may, and on which interfaces. A speaker is Berth's agent on a node. The functions
- * are pure, and the caller tracks changes.
+ * The placement of an address says which nodes may hold (announce) it, whether this node may, and on which interfaces.
+ * placer.ts computes it from a snapshot of the API objects and the kernel's state. A speaker is Berth's agent on a node.
  */
-import { parseIp } from "../../../lib/address/ip.ts";
-import { matchesSelector } from "../../../lib/model/selector.ts";
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { addressEndpoints, type ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import type { Ip } from "../../../lib/address/ip.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import type { ExclusionReason, FaultReason } from "../reasons.ts";
-import { interfacesForAddress, type NodeInterface } from "./interfaces.ts";
-import {
-  type AddressInfo,
-  type Candidates,
-  type ClusterNode,
-  clusterExclusion,
-  kernelExclusion,
-  rankCandidates,
-  type SpeakerStatus,
-  trafficFault,
-} from "./order.ts";
-import { type ArpProxy, findArpProxy } from "./proxy-arp.ts";
-import { rendezvousOrder } from "./rendezvous.ts";
+import type { NodeInterface } from "./interfaces.ts";
+import type { ClusterNode, ExcludedNode, Ranking, SpeakerStatus } from "./order.ts";
+import type { ArpProxy } from "./proxy-arp.ts";
 import type { ReversePathDrop } from "./reverse-path.ts";
-import { groupBySegment, type SameSegmentPairs } from "./segments.ts";
+import type { SameSegmentPairs } from "./segments.ts";
 
 /** What this node knows about the cluster. Bounded by the number of API objects. */
 export interface ClusterSnapshot {
@@ -52,8 +38,6 @@ export interface ClusterSnapshot {
    * node.kubernetes.io/exclude-from-external-load-balancers. It does so only if no other node can announce the address.
    */
   readonly announcesDespiteExcludeLabel: boolean;
-  /** Endpoints by `namespace/name` of the Service. */
-  readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
 }
 
 /**
@@ -93,8 +77,13 @@ export interface Eligibility {
   readonly unusable: "no-interface" | "no-carrier" | undefined;
 }
 
-/** `Candidates` adds `ordered`, the nodes that may hold the address (best first), and `excluded`, all other nodes. */
-export interface Placement extends Candidates {
+/** `Ranking` adds `candidates`, the nodes that may hold the address. */
+export interface Placement extends Ranking {
+  readonly ip: Ip;
+  /** Lists all other nodes, sorted by name, each with the first rule that it fails. */
+  readonly excluded: () => readonly ExcludedNode[];
+  /** The node's reason in `excluded`; undefined if it is a candidate or unknown. */
+  readonly exclusionOf: (node: string) => ExclusionReason | undefined;
   readonly eligibility: Eligibility;
   /** No node can hold the address, and this node is the one that reports that in the VirtualIP's conditions. */
   readonly isReporter: boolean;
@@ -116,7 +105,7 @@ export function listClusterNodes(cluster: ClusterSnapshot, otherNodes: Iterable<
   return [ownClusterNode(cluster), ...known].sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 
-function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
+export function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
   // `expired` means that a speaker's Lease was not renewed in time, and `leaving` that it is shutting down.
   const speaker: SpeakerStatus = {
     instance: cluster.instance,
@@ -130,75 +119,4 @@ function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
     announcesDespiteExcludeLabel: cluster.announcesDespiteExcludeLabel,
   };
   return { name: cluster.node, node: cluster.nodes.get(cluster.node), speaker };
-}
-
-/** Returns undefined if the address is invalid. No node announces such an address. */
-export function computePlacement(
-  vip: VirtualIP,
-  cluster: ClusterSnapshot,
-  nodes: readonly ClusterNode[],
-): Placement | undefined {
-  const ip = parseIp(vip.address);
-  if (!ip.ok) return undefined;
-  const endpoints = addressEndpoints(vip, ip.value.family, cluster.endpoints);
-  const addressInfo: AddressInfo = { address: vip.address, ip: ip.value, l2: vip.l2, endpoints };
-  const candidates = rankCandidates(addressInfo, nodes);
-  return {
-    ...candidates,
-    eligibility: ownEligibility(addressInfo, cluster),
-    isReporter: candidates.ordered.length === 0 && isReportingNode(addressInfo, cluster.node, nodes),
-    kernelAnsweringNodes: nodes
-      .filter(({ speaker }) => speaker?.expired === false && speaker.kernelOwnedAddresses.has(vip.address))
-      .map(({ name }) => name),
-    arpProxy: findArpProxy(ip.value, vip.l2.interfaces, cluster.node, nodes),
-  };
-}
-
-/**
- * Whether `node` is responsible for an address that no node can hold. One speaker must report why, and probe whether a
- * host outside the cluster uses the address.
- *
- * Rendezvous hashing picks that speaker from the live nodes that match the pool's selector and interfaces. If none
- * match, it picks from all live nodes. Speakers may disagree about which nodes are alive, so two may report. They write
- * the same message, so the worst outcome is a redundant write.
- */
-function isReportingNode({ address, ip, l2 }: AddressInfo, node: string, nodes: readonly ClusterNode[]): boolean {
-  const liveNodes = nodes.filter(({ speaker }) => speaker !== undefined && !speaker.expired && !speaker.leaving);
-  const matchingNodes = liveNodes.filter((clusterNode) => {
-    const isSelected = matchesSelector(l2.nodeSelector, clusterNode.node?.labels ?? {});
-    return (
-      isSelected &&
-      interfacesForAddress(clusterNode.speaker?.interfaces ?? [], l2.interfaces, ip).some(({ carrier }) => carrier)
-    );
-  });
-  const choices = matchingNodes.length > 0 ? matchingNodes : liveNodes;
-  return (
-    rendezvousOrder(
-      address,
-      choices.map(({ name }) => name),
-    )[0] === node
-  );
-}
-
-function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot): Eligibility {
-  const own = ownClusterNode(cluster);
-  const matching = interfacesForAddress(cluster.interfaces, addressInfo.l2.interfaces, addressInfo.ip);
-  const withCarrier = matching.filter((iface) => iface.carrier);
-  const usable = withCarrier.map(
-    ({ name, mac }): UsableInterface => ({
-      interface: name,
-      mac,
-      fault: trafficFault(own.node, cluster.uplinkLost, name),
-      reversePathDrop: addressInfo.ip.family === 4 ? cluster.reversePathDrops[name] : undefined,
-    }),
-  );
-  return {
-    exclusion: clusterExclusion(addressInfo, own) ?? kernelExclusion(cluster.kernelOwnedAddresses, addressInfo.address),
-    usable,
-    segments: groupBySegment(withCarrier, addressInfo.ip, cluster.sameSegmentPairs),
-    isLocal: addressInfo.endpoints.readyNodes !== undefined,
-    isReady: own.node?.ready !== false,
-    isDrained: own.node?.drained === true,
-    unusable: usable.length > 0 ? undefined : matching.length === 0 ? "no-interface" : "no-carrier",
-  };
 }

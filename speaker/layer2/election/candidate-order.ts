@@ -1,53 +1,58 @@
 /**
  * Queries on the candidates for an address: the nodes that may announce it, ordered best first. A node's rank is its
- * position in that order, and the holder is the node that announces the address now. `context.placement` has that order
- * and the local interfaces that can announce the address. `context.view` is this node's state, shared by all addresses.
+ * position in that order, and the holder is the node that announces the address now. `context.placement` has the
+ * candidates and the local interfaces that can announce the address. `context.view` is this node's state, shared by all addresses.
  *
  * A candidate can be passed over for two reasons. It is "skipped" for a while after a planned move (hand-over) to or
  * from it went wrong. It is "unresponsive" if this node's failure detector has probed it and declared it failed. Such a
  * declaration is called a verdict.
  */
-import type { Candidate } from "../candidates/order.ts";
+import { bestCandidates, type Candidate, type CandidateFilter, rankOf } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
-import { pathKey } from "../peers/path.ts";
 import { TIMES } from "../times.ts";
 import { type ElectionContext, scheduleWake } from "./context.ts";
 import type { AddressState } from "./state.ts";
 
-/** The best candidate that is another node and is not being skipped. */
-export function bestSuccessor(context: ElectionContext): Candidate | undefined {
-  return availableSuccessors(context)[0];
+/** The best candidate that is another node, is responsive, is not being skipped, and passes the filter. */
+export function bestSuccessor(context: ElectionContext, filter?: CandidateFilter): Candidate | undefined {
+  return bestSuccessors(context, 1, filter)[0];
 }
 
-/** All other responsive candidates that are not being skipped, best first. */
-export function availableSuccessors(context: ElectionContext): readonly Candidate[] {
-  const skipped = context.state.skippedNodes
-    .filter((entry) => entry.untilMs > context.now)
-    .map((candidate) => candidate.node);
-  return responsiveCandidates(context, context.view.node).filter((candidate) => !skipped.includes(candidate.node));
+/** The first `limit` such candidates, best first. */
+export function bestSuccessors(
+  context: ElectionContext,
+  limit: number,
+  filter: CandidateFilter = () => true,
+): readonly Candidate[] {
+  const isResponsive = responsiveFilter(context, context.view.node);
+  const isSkipped = ({ node }: Candidate): boolean =>
+    context.state.skippedNodes.some((entry) => entry.node === node && entry.untilMs > context.now);
+  return bestCandidates(
+    context.placement,
+    limit,
+    (candidate) => filter(candidate) && isResponsive(candidate) && !isSkipped(candidate),
+  );
 }
 
-/** The candidates other than `exceptNode` and those that the failure detector has declared failed. */
-export function responsiveCandidates(context: ElectionContext, exceptNode: string): readonly Candidate[] {
-  const { ordered, eligibility } = context.placement;
+/** Passes the candidates other than `exceptNode` and those that the failure detector has declared failed. */
+export function responsiveFilter(context: ElectionContext, exceptNode: string): CandidateFilter {
   // Verdicts are kept per local interface. If this node is no longer a candidate itself, take the interface on which it
   // still announces the address, or else the one that it would use.
   const interfaceName =
-    ownCandidate(context)?.interface ?? context.state.announcing?.interface ?? eligibility.usable[0]?.interface;
-  if (context.view.verdicts.size === 0 || interfaceName === undefined)
-    return ordered.filter((candidate) => candidate.node !== exceptNode);
-  return ordered.filter((candidate) => {
-    // A "path" is another node as reached through one local interface.
-    const verdict = context.view.verdicts.get(pathKey(candidate.node, interfaceName));
-    // A verdict is `actionable` if enough other hosts reply to rule out a fault on this node. The kind "addresses"
-    // means that the candidate is up and only some of its addresses get no reply.
-    const isUnresponsive = verdict?.actionable === true && verdict.kind !== "addresses";
-    return candidate.node !== exceptNode && !isUnresponsive;
-  });
+    ownCandidate(context)?.interface ??
+    context.state.announcing?.interface ??
+    context.placement.eligibility.usable[0]?.interface;
+  const leftOut = new Set([exceptNode]);
+  // A verdict is `actionable` if enough other hosts reply to rule out a fault on this node. The kind "addresses" means
+  // that the candidate is up and only some of its addresses get no reply.
+  for (const verdict of context.view.verdicts.values())
+    if (verdict.interface === interfaceName && verdict.actionable && verdict.kind !== "addresses")
+      leftOut.add(verdict.node);
+  return (candidate) => !leftOut.has(candidate.node);
 }
 
 export function ownCandidate(context: ElectionContext): Candidate | undefined {
-  return context.placement.ordered.find((candidate) => candidate.node === context.view.node);
+  return context.placement.candidates.get(context.view.node);
 }
 
 /**
@@ -64,7 +69,7 @@ export function isIsolated(context: ElectionContext): boolean {
  * This node's zero-based position among the responsive candidates other than `exceptNode`; -1 if it is not one of them.
  */
 export function ownRankWithout(context: ElectionContext, exceptNode: string): number {
-  return responsiveCandidates(context, exceptNode).findIndex((candidate) => candidate.node === context.view.node);
+  return rankOf(context.placement, context.view.node, responsiveFilter(context, exceptNode));
 }
 
 /**
@@ -76,14 +81,15 @@ export function ownRankWithout(context: ElectionContext, exceptNode: string): nu
  * moment before it sees the others' results in their Leases. It would otherwise rank itself first.
  */
 export function ownRankForUnheldAddress(context: ElectionContext): number {
-  const all = responsiveCandidates(context, "");
+  const isResponsive = responsiveFilter(context, "");
   const sinceMs =
     context.view.connectivity.get(ownCandidate(context)?.interface ?? "")?.sinceMs ?? Number.NEGATIVE_INFINITY;
   const isSettling = context.now < sinceMs + TIMES.startupSettleMs;
-  const connected = all.filter(
-    (candidate) => candidate.hasConnectivity === true || (isSettling && candidate.hasConnectivity === undefined),
-  );
-  return (connected.length > 0 ? connected : all).findIndex((candidate) => candidate.node === context.view.node);
+  const isConnected: CandidateFilter = (candidate) =>
+    (candidate.hasConnectivity === true || (isSettling && candidate.hasConnectivity === undefined)) &&
+    isResponsive(candidate);
+  const anyIsConnected = context.placement.candidates.values().some(isConnected);
+  return rankOf(context.placement, context.view.node, anyIsConnected ? isConnected : isResponsive);
 }
 
 /**

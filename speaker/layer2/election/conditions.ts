@@ -5,10 +5,12 @@
  * are the nodes that may become the holder. A foreign host is a host outside the cluster.
  *
  * `context.view` is the state of this process that all addresses share. `context.placement` lists this address's
- * candidates (`ordered`) and the `excluded` nodes. Its `eligibility` says whether this node may announce the address,
+ * `candidates` and the `excluded` nodes. Its `eligibility` says whether this node may announce the address,
  * and on which interfaces.
  */
+
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import type { ExcludedNode } from "../candidates/order.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
 import { reversePathDropMessage } from "../candidates/reverse-path.ts";
 import { exclusionText, summariseExclusions } from "../reasons.ts";
@@ -69,13 +71,14 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
   // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
   // one chosen node (`isReporter`) reports that there are no candidates.
   const isHolderWithoutCandidates =
-    isRecordedHolder(context) && placement.ordered.length === 0 && placement.eligibility.exclusion !== undefined;
+    isRecordedHolder(context) && placement.candidates.size === 0 && placement.eligibility.exclusion !== undefined;
   if ((noHolder && placement.isReporter) || isHolderWithoutCandidates) {
+    const excluded = placement.excluded();
     return {
       type: "Announced",
       status: "False",
-      reason: summariseExclusions(placement.excluded),
-      message: noCandidateMessage(context),
+      reason: summariseExclusions(excluded),
+      message: noCandidateMessage(context, excluded),
     };
   }
   if (noHolder && state.foreignHost !== undefined) {
@@ -89,8 +92,7 @@ function hasNoHolder({ record }: ElectionContext["state"]): boolean {
   return record === undefined || record.node === "";
 }
 
-function noCandidateMessage(context: ElectionContext): string {
-  const { excluded } = context.placement;
+function noCandidateMessage(context: ElectionContext, excluded: readonly ExcludedNode[]): string {
   const serviceWide = excluded.find(
     (exclusion) => exclusion.reason === "no-service" || exclusion.reason === "no-endpoint",
   );

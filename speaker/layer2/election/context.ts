@@ -18,7 +18,7 @@ export interface ElectionContext {
   readonly state: Writable<AddressState>;
   /** The state that all addresses share in this speaker (Berth's process on this node). */
   readonly view: SpeakerView;
-  /** The nodes that may announce the address, best first, and whether this node may. */
+  /** The nodes that may announce the address, and whether this node may. */
   readonly placement: Placement;
   readonly now: number;
   /** The actions that the caller must carry out after the step. */
@@ -80,8 +80,7 @@ export function startAnnouncing(
   // `lastResort` is non-zero if this node should announce only when no other node can. The cause is the Node annotation
   // berth.dev/drained or the label exclude-from-external-load-balancers. The value is stored so that a later change can
   // be noticed.
-  const lastResort =
-    context.placement.ordered.find((candidate) => candidate.node === context.view.node)?.lastResort ?? 0;
+  const lastResort = context.placement.candidates.get(context.view.node)?.lastResort ?? 0;
   state.announcing = {
     interface: iface.interface,
     mac: iface.mac,

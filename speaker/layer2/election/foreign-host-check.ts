@@ -6,9 +6,10 @@
  * (`isReporter`), then reports the lack of candidates in a VirtualIP condition. The reporter also probes the address
  * soon after it is allocated, then periodically, and whenever a foreign host announces it.
  *
- * `placement` says which nodes may announce the address: `ordered` lists the candidates, best first, and `eligibility`
+ * `placement` says which nodes may announce the address: `candidates` lists them, and `eligibility`
  * has this node's usable interfaces and the reason, if any, why it is not a candidate (`exclusion`).
  */
+import type { Placement } from "../candidates/placement.ts";
 import { lacksEndpoint } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { type ElectionContext, isDueElseWake } from "./context.ts";
@@ -23,12 +24,17 @@ import type { Input } from "./types.ts";
  * the holder as failed.
  */
 export function trackIdleTime({ state, placement, now }: ElectionContext): void {
-  if (placement.ordered.length === 0 && lacksEndpoint(placement.eligibility.exclusion)) {
+  if (lacksAllEndpoints(placement)) {
     state.idleSinceMs ??= now;
     return;
   }
   if (state.idleSinceMs !== undefined && now - state.idleSinceMs >= TIMES.probeAfterIdleMs) state.idleEndedMs = now;
   state.idleSinceMs = undefined;
+}
+
+/** Whether the address has no candidates, and this node is excluded for lack of an endpoint. */
+export function lacksAllEndpoints({ candidates, eligibility }: Placement): boolean {
+  return candidates.size === 0 && lacksEndpoint(eligibility.exclusion);
 }
 
 export function probeForForeignHost(context: ElectionContext): void {

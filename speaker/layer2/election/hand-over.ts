@@ -1,8 +1,7 @@
 /**
  * Planned moves (hand-overs) of an address from its holder, the node that announces it, to a successor. The holder
  * writes the successor into the record (`VirtualIP.status.holder`), and keeps announcing until it sees the successor's
- * announcement. Successors come from the candidates (`placement.ordered`): the nodes that may announce the address,
- * best first.
+ * announcement. Successors come from the candidates: the nodes that may announce the address.
  *
  * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
  * candidate for each address announces it at once, the leaving node withdraws (stops announcing) when it sees that, and
@@ -106,10 +105,7 @@ export function isTakenOverDuringShutdown(context: ElectionContext, senderNode: 
   const isHandingToAnother =
     state.task.kind === "write" && state.task.action === "hand-over" && state.task.to !== senderNode;
   return (
-    view.shutdownRequested &&
-    !isHandingToAnother &&
-    senderNode !== view.node &&
-    placement.ordered.some((candidate) => candidate.node === senderNode)
+    view.shutdownRequested && !isHandingToAnother && senderNode !== view.node && placement.candidates.has(senderNode)
   );
 }
 
@@ -206,5 +202,5 @@ export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefin
 export function isReadyForShutdown(state: AddressState, placement: Placement, view: SpeakerView): boolean {
   if (state.task.kind === "write" || state.handOver !== undefined) return false;
   if (state.announcing === undefined) return view.appliedGeneration >= state.withdrawnGeneration;
-  return !placement.ordered.some((candidate) => candidate.node !== view.node);
+  return !placement.candidates.keys().some((node) => node !== view.node);
 }

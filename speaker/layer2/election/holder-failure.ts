@@ -13,7 +13,7 @@ import { pathKey } from "../peers/path.ts";
 import { type EvaluatedVerdict, isUnreachable } from "../peers/verdicts.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { ownCandidate, ownRankWithout, responsiveCandidates } from "./candidate-order.ts";
+import { ownCandidate, ownRankWithout, responsiveFilter } from "./candidate-order.ts";
 import { type ElectionContext, isDueElseWake, type LocalInterface } from "./context.ts";
 
 export interface DetectedFailure {
@@ -45,8 +45,10 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   // Verdicts are kept per path: a peer as reached through one local interface. A verdict is `actionable` if enough
   // other hosts reply to this node to rule out a local fault.
   const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
+  if (verdict === undefined || !verdict.actionable) return undefined;
   // `ownRankWithout` is this node's rank once the given node is left out, or -1 if this node is not a candidate.
-  if (verdict === undefined || !verdict.actionable || ownRankWithout(context, record.node) < 0) return undefined;
+  const rank = ownRankWithout(context, record.node);
+  if (rank < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
   // If the holder's node is alive, the verdict covers only the addresses that were probed. The holder may have acquired
   // this address since.
@@ -57,7 +59,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
   if (verdict.reportedMs <= Math.max(state.recordSeenMs, holderAnnouncedMs)) return undefined;
   const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
-  const turnMs = failedAtMs + ownRankWithout(context, record.node) * TIMES.detectorRankDelayMs;
+  const turnMs = failedAtMs + rank * TIMES.detectorRankDelayMs;
   const recentAnnouncer =
     lastAnnouncer !== undefined && lastAnnouncer.atMs >= state.recordSeenMs ? lastAnnouncer : undefined;
   const reason = moveReasonForVerdict(verdict);
@@ -73,8 +75,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     // This node is waiting to read the record, typically after it withdrew. If the API server is available, let that
     // read decide. Otherwise resume after a delay by rank, and probe first.
     if (view.hasApi && !pendingRead.failed) return undefined;
-    const resumeMs =
-      pendingRead.sinceMs + (ownRankWithout(context, record.node) + 1) * TIMES.resumeRankDelayMs + jitterMs(context);
+    const resumeMs = pendingRead.sinceMs + (rank + 1) * TIMES.resumeRankDelayMs + jitterMs(context);
     return { reason, notBeforeMs: Math.max(turnMs, resumeMs), probeFirst: true };
   }
   const graceEndsMs = recentAnnouncer === undefined ? state.recordSeenMs + TIMES.newRecordGraceMs : 0;
@@ -110,7 +111,8 @@ function shouldDeferOnBrokenPath(
  */
 function hasOtherCandidateOnSegment(context: ElectionContext, iface: LocalInterface, node: string): boolean {
   const ownSegment = context.view.segments[iface.interface];
-  return responsiveCandidates(context, node).some((candidate) => {
+  const responsive = context.placement.candidates.values().filter(responsiveFilter(context, node));
+  return responsive.some((candidate) => {
     const candidateSegment = context.view.peers.get(candidate.node)?.segments[candidate.interface];
     return (
       candidate.node !== context.view.node &&
@@ -168,11 +170,12 @@ export function shouldDeferToHolderSegment(context: ElectionContext, record: Hol
   const holderSegment = peers.get(record.node)?.segments[record.interface];
   const ownSegment = segments[ownCandidate(context)?.interface ?? ""];
   if (holderSegment === undefined || ownSegment === undefined || holderSegment === ownSegment) return false;
-  // `placement.ordered` is the address's candidates in rank order.
-  return context.placement.ordered.some(
-    (candidate) =>
-      !candidate.isolated &&
-      candidate.node !== context.view.node &&
-      peers.get(candidate.node)?.segments[candidate.interface] === holderSegment,
-  );
+  return context.placement.candidates
+    .values()
+    .some(
+      (candidate) =>
+        !candidate.isolated &&
+        candidate.node !== context.view.node &&
+        peers.get(candidate.node)?.segments[candidate.interface] === holderSegment,
+    );
 }

@@ -4,11 +4,12 @@
  * not receive replies to other hosts, because the switch sends those only to their destination.
  *
  * The holder is the node that announces the address, and the record (`VirtualIP.status.holder`) names it. Candidates
- * are the nodes that may become the holder, and `placement.ordered` ranks them best first. A hand-over is a planned
+ * are the nodes that may become the holder, and all nodes rank them in the same order. A hand-over is a planned
  * move to a successor. To withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
  * `state.unrecorded` is set while this node has taken the address over but the record does not name it yet.
  * `isDueElseWake` returns whether a time has been reached. If not, it schedules the election to run again then.
  */
+import { compareCandidates } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -45,8 +46,8 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
     // of them here, and takes the other six itself. It withdraws from those at the other node's next round of
     // announcements, 1.1 s later.
     const hasTakenOver =
-      state.announcing === undefined && context.placement.ordered.some((candidate) => candidate.node === senderNode);
-    if (hasTakenOver && senderNode !== undefined) noteReplyFromNewHolder(context, senderNode);
+      state.announcing === undefined && senderNode !== undefined && context.placement.candidates.has(senderNode);
+    if (hasTakenOver) noteReplyFromNewHolder(context, senderNode);
     return;
   }
   if (senderNode !== undefined && frameKind === "announcement") {
@@ -117,11 +118,9 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
   const { state, placement, view } = context;
   if (state.unrecorded === undefined || state.announcing === undefined || senderNode === state.record?.node)
     return false;
-  const [ownRank, otherRank] = [view.node, senderNode].map((node) =>
-    placement.ordered.findIndex((candidate) => candidate.node === node),
-  );
-  if (ownRank === undefined || otherRank === undefined || ownRank < 0 || otherRank < 0) return false;
-  if (otherRank > ownRank) {
+  const [own, other] = [placement.candidates.get(view.node), placement.candidates.get(senderNode)];
+  if (own === undefined || other === undefined) return false;
+  if (compareCandidates(placement, own, other) < 0) {
     const isInGracePeriod = context.now < state.announcing.sinceMs + takeOverGraceMs(context);
     if (isInGracePeriod) state.unrecorded = { ...state.unrecorded, contested: true };
     return isInGracePeriod;

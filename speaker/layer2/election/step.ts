@@ -12,6 +12,7 @@ import { updateConditions } from "./conditions.ts";
 import type { ElectionContext } from "./context.ts";
 import { stopAnnouncing } from "./context.ts";
 import { decide } from "./decide.ts";
+import { lacksAllEndpoints } from "./foreign-host-check.ts";
 import { onProbeResult } from "./probe.ts";
 import { onDroppedByWorker, onFrameReceived, onPeerReturned } from "./received-frames.ts";
 import { onReadResult, onVirtualIPObserved, onWriteResult } from "./record.ts";
@@ -77,6 +78,32 @@ export function applyFramesFirst(
   };
   for (const input of inputs) if (input.type === "heard") onFrameReceived(context, input.mac, input.how);
   return context.state;
+}
+
+/**
+ * Whether a step without an input is certain to do nothing, because another node holds the address, nothing is wrong
+ * with that node, and this node has no operation in progress. That is true for nearly all addresses when something about
+ * one node changes, so the caller skips their elections. The caller must still run a step whose timer is due.
+ */
+export function isIdleStandby(state: AddressState, view: SpeakerView, placement: Placement): boolean {
+  const holder = state.record?.node ?? "";
+  const peer = view.peers.get(holder);
+  if (!view.acting || peer?.lease !== "fresh" || peer.node === undefined || peer.speaker?.leaving === true)
+    return false;
+  for (const verdict of view.verdicts.values()) if (verdict.node === holder) return false;
+  return (
+    state.announcing === undefined &&
+    state.handOver === undefined &&
+    state.task.kind === "none" &&
+    state.pendingRead === undefined &&
+    state.defencePendingSinceMs === undefined &&
+    state.skippedNodes.length === 0 &&
+    state.postedConditions.length === 0 &&
+    (view.hasApi || (state.lastAnnouncer?.node ?? holder) === holder) &&
+    state.foreignHostCheck === undefined &&
+    !placement.isReporter &&
+    lacksAllEndpoints(placement) === (state.idleSinceMs !== undefined)
+  );
 }
 
 function applyInput(context: ElectionContext, input: Input): void {

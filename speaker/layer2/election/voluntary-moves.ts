@@ -6,11 +6,11 @@
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
  */
-import { type Candidate, isDrainedAndReplaceable } from "../candidates/order.ts";
+import { type Candidate, type CandidateFilter, isDrainedAndReplaceable } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { handOverTo } from "./api-calls.ts";
-import { availableSuccessors, ownCandidate } from "./candidate-order.ts";
+import { bestSuccessor, bestSuccessors, ownCandidate } from "./candidate-order.ts";
 import { type ElectionContext, isDueElseWake } from "./context.ts";
 import type { PreferredCandidate } from "./state.ts";
 
@@ -21,20 +21,22 @@ const MAX_PREFERRED_CANDIDATES = 3;
 export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
-  // The successors are the other responsive candidates, best first. A demoted one may announce but is unhealthy, for
-  // example not Ready or without a working kube-proxy.
-  const healthy = availableSuccessors(context).filter((candidate) => !candidate.demoted);
-  if (healthy[0] !== undefined && isAboutToLoseEndpoints(context)) {
-    handOverTo(context, healthy[0], "hand-over-node-not-ready");
+  // A demoted candidate may announce but is unhealthy, for example not Ready or without a working kube-proxy.
+  const isHealthy: CandidateFilter = (candidate) => !candidate.demoted;
+  const healthy = isAboutToLoseEndpoints(context) ? bestSuccessor(context, isHealthy) : undefined;
+  if (healthy !== undefined) {
+    handOverTo(context, healthy, "hand-over-node-not-ready");
     return;
   }
   // `lastResort` is higher for a Node with the annotation berth.dev/drained or the label
   // exclude-from-external-load-balancers. The address moves to a node with a higher value only if this node is
   // isolated, which means that no host replies to its probes.
-  const eligible = own.isolated ? healthy : healthy.filter((candidate) => candidate.lastResort <= own.lastResort);
-  handOverIfFaultPersists(context, announcingInterfaceFault(context) ?? isolationFault(context, own), eligible[0]);
+  const isEligible: CandidateFilter = (candidate) =>
+    isHealthy(candidate) && (own.isolated || candidate.lastResort <= own.lastResort);
+  const fault = announcingInterfaceFault(context) ?? isolationFault(context, own);
+  handOverIfFaultPersists(context, fault, fault && bestSuccessor(context, isEligible));
   // Only if no operation is in progress, such as the write for a hand-over that was just started.
-  if (context.state.task.kind === "none") handOverIfOtherPreferred(context, own, eligible);
+  if (context.state.task.kind === "none") handOverIfOtherPreferred(context, own, isEligible);
 }
 
 /**
@@ -115,10 +117,18 @@ function faultDelayMs(fault: FaultReason): number {
  * is rewritten after a speaker crash. Checking the annotation instead would survive a crash, but would also pin an
  * address that happens to return to that node months later.
  */
-function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, candidates: readonly Candidate[]): void {
+function handOverIfOtherPreferred(context: ElectionContext, own: Candidate, isEligible: CandidateFilter): void {
   const { state } = context;
-  if (state.record?.reason === "hand-over-asked" && !isDrainedAndReplaceable(own, context.placement.ordered)) return;
-  const preferred = candidates.filter((candidate) => isPreferred(candidate, own)).slice(0, MAX_PREFERRED_CANDIDATES);
+  if (
+    state.record?.reason === "hand-over-asked" &&
+    !isDrainedAndReplaceable(own, context.placement.candidates.values())
+  )
+    return;
+  const preferred = bestSuccessors(
+    context,
+    MAX_PREFERRED_CANDIDATES,
+    (candidate) => isPreferred(candidate, own) && isEligible(candidate),
+  );
   state.preferredCandidates = preferred.map((candidate): PreferredCandidate => {
     const known = state.preferredCandidates.find(
       (previous) => previous.node === candidate.node && previous.instance === candidate.instance,

@@ -2,8 +2,10 @@
  * Logs at debug level the candidates of each address (the nodes that may announce it), best first, and why the other
  * nodes are excluded.
  */
-import { joinWithLimit } from "../../../lib/model/text.ts";
+import { changedKeys } from "../../../lib/collections/sharded-map.ts";
+import { joinFirst } from "../../../lib/model/text.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
+import { bestCandidates } from "../candidates/order.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { SpeakerState } from "../node/state.ts";
 
@@ -28,17 +30,22 @@ export class CandidateLog {
       this.#placements = new Map();
       return;
     }
-    if (placements === this.#placements) return;
+    const changed = changedKeys(this.#placements, placements);
     this.#placements = placements;
-    for (const name of this.#lastLogged.keys()) if (!placements.has(name)) this.#lastLogged.delete(name);
-    for (const [name, { ordered, excluded }] of placements) {
+    for (const name of changed) {
+      const placement = placements.get(name);
+      if (placement === undefined) {
+        this.#lastLogged.delete(name);
+        continue;
+      }
       // `fault` is a network problem of a node that can still announce, such as an unresponsive gateway.
-      const candidateTexts = ordered.map(({ node, fault }) => (fault === undefined ? node : `${node} (${fault})`));
-      const excludedTexts = excluded.map(({ node, reason }) => `${node}: ${reason}`);
-      const [candidates, others] = [
-        joinWithLimit(candidateTexts, LOGGED_NODES_MAX),
-        joinWithLimit(excludedTexts, LOGGED_NODES_MAX),
-      ];
+      const candidateTexts = bestCandidates(placement, LOGGED_NODES_MAX).map(({ node, fault }) =>
+        fault === undefined ? node : `${node} (${fault})`,
+      );
+      const excluded = placement.excluded();
+      const excludedTexts = excluded.slice(0, LOGGED_NODES_MAX).map(({ node, reason }) => `${node}: ${reason}`);
+      const candidates = joinFirst(candidateTexts, placement.candidates.size);
+      const others = joinFirst(excludedTexts, excluded.length);
       const text = `${candidates}; ${others}`;
       if (this.#lastLogged.get(name) === text) continue;
       this.#lastLogged.set(name, text);

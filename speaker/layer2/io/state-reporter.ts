@@ -4,7 +4,9 @@
  * - isolated interfaces, on which no other host replies;
  * - broken paths: a peer has wrongly declared this node dead, and does not reply to this node's probes.
  */
+import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
+import type { AddressState } from "../election/state.ts";
 import type { SpeakerState } from "../node/state.ts";
 import { reportedBrokenPaths } from "../peers/broken-paths.ts";
 import { parsePathKey, pathKey } from "../peers/path.ts";
@@ -29,6 +31,10 @@ export class StateReporter {
    */
   #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
+  /** All addresses at the last update; undefined before the first. */
+  #addresses: SpeakerState["addresses"] | undefined;
+  /** Those of them that this node announces, by name. */
+  readonly #announced = new Map<string, AddressState>();
 
   constructor(log: Logger) {
     this.#log = log;
@@ -37,7 +43,24 @@ export class StateReporter {
   update(state: SpeakerState): void {
     // `acting`: this process holds its node's Lease, and so is the node's active speaker.
     actingGauge.set({}, state.view.acting ? 1 : 0);
-    const announced = [...state.addresses.values()].filter((address) => address.announcing !== undefined);
+    this.#reportAddresses(state.addresses);
+    unresponsivePeers.set({}, state.verdicts.size);
+    this.#reportVerdicts(state.verdicts);
+    const isolatedNames = isolatedInterfaces(state);
+    this.#reportIsolation(isolatedNames);
+    this.#reportBrokenPaths(reportedBrokenPaths(state.brokenPaths, isolatedNames));
+  }
+
+  #reportAddresses(addresses: SpeakerState["addresses"]): void {
+    let hasChanged = this.#addresses === undefined;
+    for (const name of changedKeys(this.#addresses ?? new Map(), addresses)) {
+      const address = addresses.get(name);
+      if (this.#announced.delete(name) || address?.announcing !== undefined) hasChanged = true;
+      if (address?.announcing !== undefined) this.#announced.set(name, address);
+    }
+    this.#addresses = addresses;
+    if (!hasChanged) return;
+    const announced = [...this.#announced.values()];
     addressesHeld.set({}, announced.length);
     // A foreign host is a host outside the cluster that also uses the address.
     addressesContested.set({}, announced.filter((address) => address.foreignHost !== undefined).length);
@@ -46,11 +69,6 @@ export class StateReporter {
       {},
       announced.reduce((highest, address) => Math.max(highest, address.record?.epoch ?? 0), 0),
     );
-    unresponsivePeers.set({}, state.verdicts.size);
-    this.#reportVerdicts(state.verdicts);
-    const isolatedNames = isolatedInterfaces(state);
-    this.#reportIsolation(isolatedNames);
-    this.#reportBrokenPaths(reportedBrokenPaths(state.brokenPaths, isolatedNames));
   }
 
   #reportIsolation(interfaces: readonly string[]): void {

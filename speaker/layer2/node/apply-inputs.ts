@@ -5,11 +5,17 @@
  * The "worker" is the thread that replies to ARP and NDP and probes peers (other nodes). A "verdict" is its finding
  * that a peer is unresponsive. A "path" is one peer as reached through one local interface.
  */
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+
+import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { type PeersInput, stepPeers } from "../../lease/peer-leases.ts";
 import { usableInterfaces, withParsedSubnets } from "../candidates/interfaces.ts";
-import { findKernelAnsweredAddresses, localAddresses, parseNetworkRanges } from "../candidates/kernel-replies.ts";
+import {
+  findKernelAnsweredAddresses,
+  isAnsweredByKernel,
+  localAddresses,
+  parseNetworkRanges,
+} from "../candidates/kernel-replies.ts";
 import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
 import type { Input } from "../election/types.ts";
 import type { FromWorker } from "../frames/messages.ts";
@@ -22,6 +28,8 @@ import { onScanProbeResult } from "../scan/scan.ts";
 import { type Batch, queueInput } from "./batch.ts";
 import { publishedInterfaces } from "./node-info.ts";
 import { FULL_RELIST_INTERVAL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";
+import { awaitedGeneration } from "./table.ts";
+import { storeWatchedObjects } from "./watched-objects.ts";
 
 export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): Batch {
   const batch: Batch = {
@@ -38,30 +46,16 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     /** Set if the worker "fenced" itself (stopped replying after a stall). The number identifies that stop. */
     fence: undefined,
   };
-  const copiedLists = new Set<keyof ObjectLists>();
-  const changedServices = new Set<string>();
-  for (const input of inputs) {
-    if (input.type === "endpoints") changedServices.add(input.service);
-    applyInput(batch, input, copiedLists, now);
-  }
+  for (const input of inputs) applyInput(batch, input, now);
+  storeWatchedObjects(batch, before, inputs);
   updateKernelAddresses(batch, before);
-  if (changedServices.size > 0) {
-    for (const vip of batch.state.vips.values())
-      if (usesAnyService(vip, changedServices)) batch.stalePlacements.add(vip.meta.name);
-  }
   // Run the timer that checks peers' Leases if it is due. A Lease update in this batch may have postponed the timer,
   // but it must still fire if it was already due.
   if (now >= Math.min(before.peerLeasesWakeAt, batch.state.peerLeasesWakeAt)) onLease(batch, { type: "tick" }, now);
   return batch;
 }
 
-/** The watched API objects other than Leases. */
-type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
-
 /**
- * `copiedLists` names the maps that this batch has already copied. They are copied on first write, because they hold
- * thousands of objects and most batches change none.
- *
  * The less obvious inputs are:
  * - "lease": an input for the state machine that tracks which peers still renew their Leases.
  * - "own-lease": whether this process holds its node's Lease. "lease-event": the progress of shutdown on that Lease.
@@ -71,17 +65,14 @@ type ObjectLists = Pick<SpeakerState, "vips" | "endpoints" | "nodes">;
  *   cluster that use them.
  * - "read", "written": the results of API calls for a VirtualIP's `status.holder`. `epoch` is its change counter.
  */
-function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof ObjectLists>, now: number): void {
+function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
   switch (input.type) {
     case "virtual-ip":
-      onVirtualIP(batch, copiedLists, input);
+      onVirtualIP(batch, input);
       break;
+    // `storeWatchedObjects` handles these.
     case "node":
-      if (JSON.stringify(batch.state.nodes.get(input.name)) === JSON.stringify(input.node)) break;
-      updateList(batch, copiedLists, "nodes", input.name, input.node);
-      break;
     case "endpoints":
-      updateList(batch, copiedLists, "endpoints", input.service, input.endpoints);
       break;
     case "lease":
       onLease(batch, input.input, now);
@@ -139,13 +130,8 @@ function applyInput(batch: Batch, input: SpeakerInput, copiedLists: Set<keyof Ob
   }
 }
 
-function onVirtualIP(
-  batch: Batch,
-  copiedLists: Set<keyof ObjectLists>,
-  { name, vip }: Extract<SpeakerInput, { type: "virtual-ip" }>,
-): void {
+function onVirtualIP(batch: Batch, { name, vip }: Extract<SpeakerInput, { type: "virtual-ip" }>): void {
   if (batch.state.vips.has(name) !== (vip !== undefined)) markListenSetStale(batch);
-  updateList(batch, copiedLists, "vips", name, vip);
   batch.stalePlacements.add(name);
   batch.due.add(name);
   if (vip !== undefined) queueInput(batch, name, { type: "watch-event", vip });
@@ -324,7 +310,13 @@ function onPeerReturned(batch: Batch, node: string, ownInterface: string): void 
 function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
   const { state } = batch;
   const isSame = (["local", "localRoutes", "arpIgnore"] as const).every((field) => state[field] === before[field]);
-  if (batch.stalePlacements.size === 0 && isSame) return;
+  // A changed VirtualIP matters only if the kernel has started or stopped replying for its address.
+  const isAffected = (name: string): boolean => {
+    const [previous, current] = [before.vips.get(name), state.vips.get(name)];
+    const wasOwned = previous !== undefined && before.kernelOwnedAddresses.has(previous.address);
+    return wasOwned !== (current !== undefined && isAnsweredByKernel(current, state));
+  };
+  if (isSame && !changedKeys(before.vips, state.vips).some(isAffected)) return;
   const addresses = findKernelAnsweredAddresses([...state.vips.values()], state);
   if (addresses.join(" ") === [...before.kernelOwnedAddresses].join(" ")) return;
   batch.state = { ...state, kernelOwnedAddresses: new Set(addresses) };
@@ -338,34 +330,13 @@ function onTableApplied(batch: Batch, generation: number): void {
   const before = batch.state.appliedGeneration;
   if (generation <= before) return;
   batch.state = { ...batch.state, appliedGeneration: generation };
-  for (const address of batch.state.addresses.values()) {
-    const awaited = address.announcing?.generation ?? address.withdrawnGeneration;
-    if (awaited > before && awaited <= generation) batch.due.add(address.name);
+  for (const name of batch.state.inTransition) {
+    const awaited = awaitedGeneration(batch.state.addresses.get(name));
+    if (awaited > before && awaited <= generation) batch.due.add(name);
   }
 }
 
 function queueInputByAddress(batch: Batch, address: string, input: Input): void {
   const name = batch.state.vipNames.get(address);
   if (name !== undefined) queueInput(batch, name, input);
-}
-
-function usesAnyService(vip: VirtualIP, services: ReadonlySet<string>): boolean {
-  return services.size > 0 && vip.services.some((service) => services.has(`${service.namespace}/${service.name}`));
-}
-
-type Item<K extends keyof ObjectLists> = ObjectLists[K] extends ReadonlyMap<string, infer T> ? T : never;
-
-function updateList<K extends keyof ObjectLists>(
-  batch: Batch,
-  copiedLists: Set<keyof ObjectLists>,
-  list: K,
-  key: string,
-  value: Item<K> | undefined,
-): void {
-  if (!copiedLists.has(list)) batch.state = { ...batch.state, [list]: new Map<string, unknown>(batch.state[list]) };
-  copiedLists.add(list);
-  // Safe to mutate, because this batch has its own copy.
-  const map = batch.state[list] as Map<string, unknown>;
-  if (value === undefined) map.delete(key);
-  else map.set(key, value);
 }

@@ -5,9 +5,9 @@
  * its scan "targets".
  */
 import { listClusterNodes } from "../candidates/placement.ts";
-import { connectivityForElection } from "../peers/connectivity.ts";
 import { setScanTargets, startScanBatch } from "../scan/scan.ts";
 import { selectScanTargets } from "../scan/targets.ts";
+import { clusterSnapshot } from "./placements.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 
 /**
@@ -46,8 +46,7 @@ export function updateScanTargets(state: SpeakerState, now: number): SpeakerStat
   // The name of the L2 segment that a node's interface is on.
   const segmentOf = (nodeName: string, name: string) =>
     (nodeName === node ? segments : peers.get(nodeName)?.segments)?.[name];
-  // `connectivity` says on which of this node's interfaces other hosts reply.
-  const nodes = listClusterNodes({ ...state, connectivity: connectivityForElection(state) }, peers.values());
+  const nodes = listClusterNodes(clusterSnapshot(state), peers.values());
   return { ...state, scan: setScanTargets(scan, selectScanTargets(scan.next, { node, interfaces, segmentOf }, nodes)) };
 }
 

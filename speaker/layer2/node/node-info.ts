@@ -4,8 +4,10 @@
  * addresses to find foreign hosts (hosts outside the cluster) that use them.
  */
 
+import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { findCondition } from "../../../lib/model/conditions.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { InterfaceInfo } from "../candidates/interfaces.ts";
 import { connectivityToPublish, sameConnectivity } from "../peers/connectivity.ts";
 import { reachedPathsWithSpeaker, segmentNames } from "../peers/segment-names.ts";
@@ -26,7 +28,7 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     state.segments === before.segments &&
     state.scan.hosts === before.scan.hosts &&
     state.scan.unanswered === before.scan.unanswered &&
-    (state.vips === before.vips || hasScanFindings(state) === hasScanFindings(before)) &&
+    (!conflictsChanged(before, state) || hasScanFindings(state) === hasScanFindings(before)) &&
     sameConnectivity(connectivity, connectivityToPublish(before));
   // `linksLoaded` means that the interfaces have been read from the kernel.
   if (!state.linksLoaded || (before.linksLoaded && isSame)) return undefined;
@@ -56,9 +58,16 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
  */
 function hasScanFindings({ scan, vips }: SpeakerState): boolean {
   if (Object.keys(scan.hosts).length > 0) return true;
-  return (
-    scan.unanswered.length > 0 &&
-    vips.values().some(({ conditions }) => findCondition(conditions, "Conflict")?.status === "True")
+  return scan.unanswered.length > 0 && vips.values().some(hasConflict);
+}
+
+function hasConflict(vip: VirtualIP | undefined): boolean {
+  return vip !== undefined && findCondition(vip.conditions, "Conflict")?.status === "True";
+}
+
+function conflictsChanged(before: SpeakerState, { vips }: SpeakerState): boolean {
+  return changedKeys(before.vips, vips).some(
+    (name) => hasConflict(before.vips.get(name)) !== hasConflict(vips.get(name)),
   );
 }
 
@@ -74,10 +83,11 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
  */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {
   const { node, interfaces, peerLeases } = state;
+  const isAddedOrRemoved = (name: string): boolean => peerLeases.peers.has(name) !== before.peerLeases.peers.has(name);
   if (
     state.reachedPaths === before.reachedPaths &&
     interfaces === before.interfaces &&
-    peerLeases === before.peerLeases
+    !changedKeys(before.peerLeases.peers, peerLeases.peers).some(isAddedOrRemoved)
   )
     return state;
   const reachedPaths = reachedPathsWithSpeaker(state.reachedPaths, peerLeases.peers);

@@ -6,7 +6,9 @@
  * The same changes affect the scan, which probes the addresses that the controller will allocate next (`scan.next`) to
  * find hosts that already use them.
  */
-import { computePlacement, listClusterNodes, type Placement } from "../candidates/placement.ts";
+import { withChanges } from "../../../lib/collections/sharded-map.ts";
+import type { ClusterSnapshot, Placement } from "../candidates/placement.ts";
+import { Placer } from "../candidates/placer.ts";
 import { connectivityForElection, sameConnectivity, trackInterfaces } from "../peers/connectivity.ts";
 import { invalidateScanTargets, type ScanState } from "../scan/scan.ts";
 import { findPoolInterfaces } from "../scan/targets.ts";
@@ -24,29 +26,62 @@ export interface PlacementUpdate {
 export function refreshPlacements(
   before: SpeakerState,
   state: SpeakerState,
-  stalePlacements: Iterable<string>,
+  stalePlacements: ReadonlySet<string>,
   now: number,
 ): PlacementUpdate {
   const recomputeAll = clusterChanged(before, state);
   const nextAddressesChanged = state.scan.next !== before.scan.next;
   const scanNeedsUpdate = nextAddressesChanged || (recomputeAll && state.scan.next.length > 0);
-  const names = recomputeAll ? [...state.vips.keys()] : [...stalePlacements];
+  const names = [...(recomputeAll ? new Set([...state.vips.keys(), ...stalePlacements]) : stalePlacements)];
+  // The cache outgrows the addresses only if it holds results that are no longer used, as after edits of a pool.
+  const isPlacerStale = recomputeAll || (state.placer?.cacheSize ?? 0) > CACHED_RESULTS_PER_ADDRESS * state.vips.size;
+  const knownPlacer = isPlacerStale ? undefined : state.placer;
   if (!state.synced || !state.linksLoaded || (names.length === 0 && !scanNeedsUpdate))
-    return { state, names: [], interfacesChanged: false };
-  const cluster = { ...state, connectivity: connectivityForElection(state) };
-  const nodes = listClusterNodes(cluster, state.peers.values());
+    return { state: { ...state, placer: knownPlacer }, names: [], interfacesChanged: false };
+  const placer = knownPlacer ?? new Placer(clusterSnapshot(state), state.peers.values());
   const scan = scanNeedsUpdate ? retargetScan(state, nextAddressesChanged, now) : state.scan;
-  const placements = new Map<string, Placement>(recomputeAll ? [] : state.placements);
+  const changes = new Map<string, Placement | undefined>();
+  const interfaceUsage = new Map(state.interfaceUsage);
   let interfacesChanged = false;
   for (const name of names) {
-    const vip = state.vips.get(name);
-    const placement = vip && computePlacement(vip, cluster, nodes);
+    const [vip, previous] = [state.vips.get(name), state.placements.get(name)];
+    const placement = vip && placer.place(vip, state.endpoints, previous);
     const isHeld = state.addresses.get(name)?.announcing !== undefined;
-    if (isHeld && !hasSameInterfaces(state.placements.get(name), placement)) interfacesChanged = true;
-    if (placement === undefined) placements.delete(name);
-    else placements.set(name, placement);
+    if (isHeld && !hasSameInterfaces(previous, placement)) interfacesChanged = true;
+    countUsage(interfaceUsage, previous, -1);
+    countUsage(interfaceUsage, placement, 1);
+    changes.set(name, placement);
   }
-  return { state: updateListenInterfaces({ ...state, placements, scan }, now), names, interfacesChanged };
+  const updated = { ...state, placer, placements: withChanges(state.placements, changes), interfaceUsage, scan };
+  return { state: updateListenInterfaces(updated, now), names, interfacesChanged };
+}
+
+/** Copies the fields one by one. A Placer that kept the whole state would keep all earlier Placers alive. */
+export function clusterSnapshot(state: SpeakerState): ClusterSnapshot {
+  return {
+    node: state.node,
+    instance: state.instance,
+    nodes: state.nodes,
+    interfaces: state.interfaces,
+    sameSegmentPairs: state.sameSegmentPairs,
+    proxyReady: state.proxyReady,
+    kernelOwnedAddresses: state.kernelOwnedAddresses,
+    uplinkLost: state.uplinkLost,
+    reversePathDrops: state.reversePathDrops,
+    connectivity: connectivityForElection(state),
+    announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
+  };
+}
+
+/** An address needs the evaluation of its group, and a placement that it shares with similar addresses. */
+const CACHED_RESULTS_PER_ADDRESS = 2;
+
+function countUsage(usage: Map<string, number>, placement: Placement | undefined, change: 1 | -1): void {
+  for (const { interface: name } of placement?.eligibility.usable ?? []) {
+    const count = (usage.get(name) ?? 0) + change;
+    if (count === 0) usage.delete(name);
+    else usage.set(name, count);
+  }
 }
 
 function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: boolean, now: number): ScanState {
@@ -93,12 +128,10 @@ function hasSameInterfaces(before: Placement | undefined, after: Placement | und
  * new interface.
  */
 function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
-  const used = [...state.placements.values()].flatMap((placement) =>
-    placement.eligibility.usable.map((usable) => usable.interface),
-  );
-  const interfaces = [...new Set([...used, ...state.scan.interfaces])].sort();
+  const interfaces = [...new Set([...state.interfaceUsage.keys(), ...state.scan.interfaces])].sort();
   if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
   const connectivity = trackInterfaces(state.connectivity, interfaces, now);
   // `listening` is the list that was last sent to the worker. `isStale` is false because the caller sends this one now.
-  return { ...state, connectivity, listening: { interfaces, isStale: false, sentMs: now } };
+  // The Placer has a copy of the old `connectivity`.
+  return { ...state, connectivity, placer: undefined, listening: { interfaces, isStale: false, sentMs: now } };
 }

@@ -4,17 +4,19 @@
  * announcing node) up to date. If needed, this file then rebuilds the table of addresses that the worker thread replies
  * for.
  *
- * An address's `Placement` lists the nodes that may announce it, best first, and this node's usable interfaces for it.
+ * An address's `Placement` lists the nodes that may announce it, and this node's usable interfaces for it.
  */
+import { withChanges } from "../../../lib/collections/sharded-map.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
 import { applyFramesFirst, handOverTarget, initialAddressState, stepElection } from "../election/step.ts";
 import type { Effect, Input, SpeakerView } from "../election/types.ts";
+import type { TableEntry } from "../frames/messages.ts";
 import { onDeclaredUnreachable } from "../peers/broken-paths.ts";
 import type { Batch } from "./batch.ts";
 import { type EffectSink, routeEffect } from "./effects.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
-import { buildTable, reannouncements } from "./table.ts";
+import { awaitedGeneration, buildTable, compareByAddress, reannouncements } from "./table.ts";
 import { hasHolderAnnounced } from "./watch-plan.ts";
 
 interface ElectionsResult {
@@ -50,36 +52,36 @@ export function runElections(
   interfacesChanged: boolean,
   now: number,
 ): ElectionsResult {
-  // Avoid copying the maps: they can hold thousands of addresses, and most calls have nothing to do.
   if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
-  const addresses = new Map(state.addresses);
-  const wakeTimes = new Map(state.wakeTimes);
-  const vipNames = new Map(state.vipNames);
+  const changes: Changes = { addresses: new Map(), wakeTimes: new Map(), vipNames: new Map() };
   // Gives each ARP or NDP probe of an election a node-wide ID, so that its result can be routed back to that election.
   const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
   // `routeEffect` converts each election's effects (the actions that it requests) and collects them in `sink`.
   const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set() };
-  const handOversInFlight = countHandOversInFlight(addresses.values(), state.node, now);
-  const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(addresses.values()) };
-  let announcingChanged = interfacesChanged;
+  const moving = [...state.inTransition].flatMap((name) => state.addresses.get(name) ?? []);
+  const handOversInFlight = countHandOversInFlight(moving, state.node, now);
+  const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(moving) };
+  const inTransition = new Set(moving.filter((address) => isInTransition(address, view, now)).map(({ name }) => name));
+  /** The addresses whose entries in the table must be rebuilt. */
+  const staleEntries: AddressState[] = [];
   let watchPlanStale = false;
   for (const name of due) {
     const placement = state.placements.get(name);
     const vip = state.vips.get(name);
-    const previous = addresses.get(name);
+    const previous = state.addresses.get(name);
     if (vip === undefined) {
       if (previous?.announcing !== undefined) {
-        announcingChanged = true;
+        staleEntries.push(previous);
         effects.push({ type: "stopped-announcing", name, reason: "deleted", epoch: previous.record?.epoch ?? 0 });
       }
-      addresses.delete(name);
-      wakeTimes.delete(name);
-      if (previous !== undefined) vipNames.delete(previous.address);
+      changes.addresses.set(name, undefined);
+      changes.wakeTimes.set(name, undefined);
+      if (previous !== undefined) changes.vipNames.set(previous.address, undefined);
       continue;
     }
     if (placement === undefined) continue;
-    vipNames.set(vip.address, name);
+    if (previous?.address !== vip.address) changes.vipNames.set(vip.address, name);
     const result = runAddressElection(
       previous ?? initialAddressState(vip, now),
       inputsForAddress(inputs.get(name), previous),
@@ -93,17 +95,45 @@ export function runElections(
       previous && handOverTarget(previous, state.node, now),
       handOverTarget(result.address, state.node, now),
     );
-    announcingChanged ||= result.announcingChanged;
+    if (result.announcingChanged || (interfacesChanged && result.address.announcing !== undefined))
+      staleEntries.push(result.address);
+    if (isInTransition(result.address, view, now)) inTransition.add(name);
     watchPlanStale ||= !hasSameWatchInputs(previous, result.address);
-    addresses.set(name, result.address);
-    wakeTimes.set(name, result.wakeAt);
+    changes.addresses.set(name, result.address);
+    changes.wakeTimes.set(name, result.wakeAt === Number.POSITIVE_INFINITY ? undefined : result.wakeAt);
   }
   // A peer may have taken addresses over because its probes to this node went unanswered. The network path between the
   // two nodes may then work in one direction only.
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
   const { lastId: lastProbeId, probes } = probeRegistry;
-  const updated = { ...state, addresses, wakeTimes, vipNames, brokenPaths, lastProbeId, probes };
-  return { state: announcingChanged ? rebuildTable(updated, effects) : updated, effects, watchPlanStale };
+  const updated = { ...applyChanges(state, changes), inTransition, brokenPaths, lastProbeId, probes };
+  const isTableStale = interfacesChanged || staleEntries.length > 0;
+  return { state: isTableStale ? updateTable(updated, staleEntries, effects) : updated, effects, watchPlanStale };
+}
+
+/** New entries for the state's maps of the same names. An undefined value deletes the entry. */
+interface Changes {
+  readonly addresses: Map<string, AddressState | undefined>;
+  readonly wakeTimes: Map<string, number | undefined>;
+  readonly vipNames: Map<string, string | undefined>;
+}
+
+function applyChanges(state: SpeakerState, changes: Changes): SpeakerState {
+  return {
+    ...state,
+    addresses: withChanges(state.addresses, changes.addresses),
+    wakeTimes: withChanges(state.wakeTimes, changes.wakeTimes),
+    vipNames: withChanges(state.vipNames, changes.vipNames),
+  };
+}
+
+/** Only an election can make this true for an address, so the other addresses need not be checked. */
+function isInTransition(address: AddressState, view: SpeakerView, now: number): boolean {
+  return (
+    address.unrecorded !== undefined ||
+    handOverTarget(address, view.node, now) !== undefined ||
+    awaitedGeneration(address) > view.appliedGeneration
+  );
 }
 
 /** The state of a new address is built from its latest VirtualIP object, so older watch events for it are dropped. */
@@ -134,14 +164,19 @@ function runAddressElection(
   return { address, effects, wakeAt, announcingChanged };
 }
 
-function rebuildTable(state: SpeakerState, effects: SpeakerEffect[]): SpeakerState {
-  const table = buildTable(state.addresses, state.placements);
+function updateTable(state: SpeakerState, stale: readonly AddressState[], effects: SpeakerEffect[]): SpeakerState {
+  const staleAddresses = new Set(stale.map(({ address }) => address));
+  const added = buildTable(
+    stale.filter(({ name }) => state.addresses.has(name)),
+    state.placements,
+  );
+  const [removed, kept]: [TableEntry[], TableEntry[]] = [[], []];
+  for (const entry of state.table) (staleAddresses.has(entry.address) ? removed : kept).push(entry);
   const placementOfAddress = (address: string): Placement | undefined =>
     state.placements.get(state.vipNames.get(address) ?? "");
   // An address that stays on this node but changes interfaces needs a new gratuitous ARP or unsolicited NA.
-  for (const message of reannouncements(state.table, table, placementOfAddress))
-    effects.push({ type: "worker", message });
-  return { ...state, table, generation: state.generation + 1 };
+  for (const message of reannouncements(removed, added, placementOfAddress)) effects.push({ type: "worker", message });
+  return { ...state, table: kept.concat(added).sort(compareByAddress), generation: state.generation + 1 };
 }
 
 /**

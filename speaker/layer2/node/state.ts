@@ -5,6 +5,9 @@
  * Each address has an election, a state machine that decides whether this node announces it. The "worker" is the thread
  * that replies to ARP and NDP. It also runs the failure detector, which probes peers (other nodes). A "path" is one
  * peer as reached through one local interface.
+ *
+ * The maps with an entry per API object are updated with `withChanges`, which does not copy them whole. Their iteration
+ * order is arbitrary.
  */
 
 import type { IpRange } from "../../../lib/address/range.ts";
@@ -18,6 +21,7 @@ import type { LeaseEvent, OwnLease, ShutdownEffect, ShutdownState } from "../../
 import type { WatchEvent } from "../../watches.ts";
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import type { Placement } from "../candidates/placement.ts";
+import type { Placer } from "../candidates/placer.ts";
 import type { ReversePathDrop } from "../candidates/reverse-path.ts";
 import type { SameSegmentPairs } from "../candidates/segments.ts";
 import type { AddressState } from "../election/state.ts";
@@ -51,7 +55,14 @@ export interface SpeakerState {
   readonly shutdown: ShutdownState | undefined;
   /** The VirtualIPs by name. Bounded, like all maps here, by the number of API objects. */
   readonly vips: ReadonlyMap<string, VirtualIP>;
+  /** By `namespace/name` of a Service, the names of its VirtualIPs. */
+  readonly vipsByService: ReadonlyMap<string, readonly string[]>;
+  /** The Nodes with only the labels in `selectorLabels`, so that a change to any other label causes no work. */
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
+  /** The Nodes as received. They are needed when a selector starts to use another label. */
+  readonly nodesWithAllLabels: ReadonlyMap<string, NodeObjectInfo>;
+  /** The label keys in the pools' selectors. A key that is no longer used remains until the next change to `nodes`. */
+  readonly selectorLabels: ReadonlySet<string>;
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
   readonly interfaces: readonly NodeInterface[];
   /** Which interfaces the worker found to share an L2 segment. Bounded by the number of interface pairs. */
@@ -121,7 +132,16 @@ export interface SpeakerState {
   readonly addresses: ReadonlyMap<string, AddressState>;
   /** By VirtualIP name, which nodes and local interfaces may announce the address. */
   readonly placements: ReadonlyMap<string, Placement>;
-  /** By VirtualIP name, when its election must next run. */
+  /** Computes placements for the current state of the nodes; undefined until the next one is needed. */
+  readonly placer: Placer | undefined;
+  /** By local interface, the number of placements in which it is usable. */
+  readonly interfaceUsage: ReadonlyMap<string, number>;
+  /**
+   * The names of the VirtualIPs that are being handed over, whose take-over is not recorded yet, or whose election waits
+   * for the worker to confirm a table. May include some for which that has just ended.
+   */
+  readonly inTransition: ReadonlySet<string>;
+  /** By VirtualIP name, when its election must next run. Has no entry for an election without a timer. */
   readonly wakeTimes: ReadonlyMap<string, number>;
   /** Maps an address to the name of its VirtualIP, for routing worker messages. */
   readonly vipNames: ReadonlyMap<string, string>;

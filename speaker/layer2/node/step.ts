@@ -9,9 +9,10 @@
 import { isWatchOutage } from "../../lease/peer-leases.ts";
 import { advanceShutdown, type ShutdownInputs } from "../../lifecycle/shutdown.ts";
 import { isReadyForShutdown } from "../election/hand-over.ts";
+import { isIdleStandby } from "../election/step.ts";
 import type { SpeakerView } from "../election/types.ts";
 import { refreshBrokenPaths } from "../peers/broken-paths.ts";
-import { buildMacOwners, evaluatePeers } from "../peers/peers.ts";
+import { buildMacOwners, evaluatePeers, mayPeersHaveChanged } from "../peers/peers.ts";
 import { evaluateVerdicts } from "../peers/verdicts.ts";
 import { applyInputs } from "./apply-inputs.ts";
 import type { Batch } from "./batch.ts";
@@ -104,7 +105,7 @@ function electHolders(
   placementUpdate: PlacementUpdate,
 ): PhaseResult {
   const view = buildView(state);
-  const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys(), ...placementUpdate.names], now);
+  const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys()], placementUpdate.names, now);
   const elections = runElections({ ...state, view }, view, batch, due, placementUpdate.interfacesChanged, now);
   const { generation, table } = elections.state;
   if (generation !== before.generation)
@@ -129,28 +130,34 @@ function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: numbe
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
   // If the API watch does not even deliver this node's own renewals, a peer's missing renewals prove nothing.
   const canEvaluateLeases = !isWatchOutage(state.peerLeases, now);
-  const inputsChanged =
-    state.peerLeases !== before.peerLeases ||
-    state.nodes !== before.nodes ||
-    canEvaluateLeases !== before.canEvaluateLeases;
+  const sources = { peerLeases: state.peerLeases, nodes: state.nodes, canEvaluateLeases };
   // A Lease can expire without any input.
   const isDue = now >= before.peerLeasesWakeAt;
-  const peers = inputsChanged || isDue ? evaluatePeers({ ...state, canEvaluateLeases }, before, now) : state.peers;
+  const peers = isDue || mayPeersHaveChanged(sources, before, now) ? evaluatePeers(sources, before, now) : state.peers;
   const macsUnchanged = state.peerLeases.macs === before.peerLeases.macs && state.interfaces === before.interfaces;
   const macOwners = macsUnchanged ? state.macOwners : buildMacOwners(state.peerLeases, state.interfaces, now);
   const stalledMs = now - state.nextStepMs > STALL_THRESHOLD_MS ? now : state.stalledMs;
   return { ...state, brokenPaths, verdicts, canEvaluateLeases, peers, macOwners, stalledMs };
 }
 
+/**
+ * @param withInputs the VirtualIPs whose elections have inputs
+ * @param placed those whose placement was recomputed
+ */
 function dueVipNames(
   state: SpeakerState,
   view: SpeakerView,
-  affected: readonly string[],
+  withInputs: readonly string[],
+  placed: readonly string[],
   now: number,
 ): readonly string[] {
   if (!state.synced || !state.linksLoaded) return [];
-  const due = new Set(affected);
-  if (viewChanged(view, state.view)) for (const name of state.vips.keys()) due.add(name);
+  const due = new Set(withInputs);
+  for (const name of viewChanged(view, state.view) ? state.vips.keys() : placed) {
+    const [address, placement] = [state.addresses.get(name), state.placements.get(name)];
+    const isIdle = address !== undefined && placement !== undefined && isIdleStandby(address, view, placement);
+    if (!isIdle || state.wakeTimes.has(name)) due.add(name);
+  }
   for (const [name, at] of state.wakeTimes) if (at <= now) due.add(name);
   return [...due].filter((name) => state.vips.has(name) || state.addresses.has(name)).sort();
 }

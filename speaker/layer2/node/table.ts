@@ -31,18 +31,27 @@ export function announcingInterfaces(state: AddressState, placement: Placement |
 
 /** Sorted by address, with the recorded interface first. */
 export function buildTable(
-  addresses: ReadonlyMap<string, AddressState>,
+  addresses: Iterable<AddressState>,
   placements: ReadonlyMap<string, Placement>,
 ): readonly TableEntry[] {
-  return [...addresses.values()]
+  return [...addresses]
     .filter((state) => state.announcing !== undefined)
-    .sort((left, right) => (left.address < right.address ? -1 : left.address > right.address ? 1 : 0))
+    .sort(compareByAddress)
     .flatMap((state) =>
       announcingInterfaces(state, placements.get(state.name)).map((name) => ({
         address: state.address,
         interface: name,
       })),
     );
+}
+
+export function compareByAddress(left: { readonly address: string }, right: { readonly address: string }): number {
+  return left.address < right.address ? -1 : left.address > right.address ? 1 : 0;
+}
+
+/** The generation (version) of the table in which this node last started or stopped announcing the address; or 0. */
+export function awaitedGeneration(address: AddressState | undefined): number {
+  return address?.announcing?.generation ?? address?.withdrawnGeneration ?? 0;
 }
 
 /**

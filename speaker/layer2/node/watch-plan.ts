@@ -12,8 +12,10 @@
  * Without a ring, each holder's three watchers could be chosen by hashing pairs of node names. That would limit the
  * probes that a holder receives, but one node could end up watching many holders.
  */
+
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
+import type { Placement } from "../candidates/placement.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
 import type { SegmentPlan, TargetPlan, WatchPlan } from "../detector/types.ts";
 import type { AddressState } from "../election/state.ts";
@@ -55,10 +57,11 @@ export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
   const held = new Map<string, HolderAddresses>();
   for (const name of [...state.addresses.keys()].sort()) {
     const address = state.addresses.get(name);
+    const placement = state.placements.get(name);
     // The best local interface for announcing the address is also the one on which its holder is probed.
-    const interfaceName = state.placements.get(name)?.eligibility.usable[0]?.interface;
-    if (address === undefined || interfaceName === undefined) continue;
-    const target = expectedHolder(state, address);
+    const interfaceName = placement?.eligibility.usable[0]?.interface;
+    if (address === undefined || placement === undefined || interfaceName === undefined) continue;
+    const target = expectedHolder(state.node, address, placement);
     if (target === undefined) continue;
     const graceEndsMs = address.recordSeenMs + TIMES.newRecordGraceMs;
     if (graceEndsMs > now && !hasHolderAnnounced(address)) {
@@ -87,13 +90,14 @@ export function hasHolderAnnounced({ lastAnnouncer, record, recordSeenMs }: Addr
 
 /** The peer and MAC that should reply for the address; undefined if there is none to probe. */
 function expectedHolder(
-  state: SpeakerState,
+  ownNode: string,
   address: AddressState,
+  placement: Placement,
 ): { readonly node: string; readonly mac: string } | undefined {
   const { record, announcing } = address;
   if (announcing !== undefined) return undefined;
-  if (record === undefined || record.node === "" || record.node === state.node || record.mac === "") return undefined;
-  return address.deleting || isExemptFromProbing(state, address, record.node)
+  if (record === undefined || record.node === "" || record.node === ownNode || record.mac === "") return undefined;
+  return address.deleting || isExemptFromProbing(placement, record.node)
     ? undefined
     : { node: record.node, mac: record.mac };
 }
@@ -103,9 +107,9 @@ function expectedHolder(
  * Service or no endpoints. And if the address is configured on the holder's node, the kernel replies even when the
  * speaker is dead.
  */
-function isExemptFromProbing(state: SpeakerState, address: AddressState, node: string): boolean {
-  // The address's placement lists the nodes that may not announce it (`excluded`), each with a reason.
-  const reason = state.placements.get(address.name)?.excluded.find((excluded) => excluded.node === node)?.reason;
+function isExemptFromProbing(placement: Placement, node: string): boolean {
+  if (placement.candidates.has(node)) return false;
+  const reason = placement.exclusionOf(node);
   return (
     reason === "no-service" ||
     reason === "no-endpoint" ||
@@ -124,13 +128,16 @@ function planSegments(state: SpeakerState, held: readonly HolderAddresses[]): re
 
 function planSegment(state: SpeakerState, own: NodeInterface, held: readonly HolderAddresses[]): SegmentPlan {
   const holdersHere = held.filter((holder) => holder.interface === own.name);
+  const holdersByHost = new Map(holdersHere.map((holder) => [`${holder.node} ${holder.mac}`, holder]));
   const hosts = new Map<string, Omit<TargetPlan, "watched">>();
   for (const [node, peer] of state.peers) {
     // `peer.speaker` is what the peer's speaker (Berth's agent on that node) publishes in its Lease.
     const interfaces = peer.speaker?.interfaces ?? [];
+    const hostsBefore = hosts.size;
     for (const peerInterface of interfaces) {
-      const holderEntry = holdersHere.find((holder) => holder.node === node && holder.mac === peerInterface.mac);
-      if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || hasHostForNode(hosts, node))) continue;
+      const holderEntry = holdersByHost.get(`${node} ${peerInterface.mac}`);
+      const isNodeListed = hosts.size > hostsBefore;
+      if (holderEntry === undefined && (!sharesSegment(own, peerInterface) || isNodeListed)) continue;
       const { mac, bondMacs, address4, linkLocal } = peerInterface;
       const peerNodeAddresses = probeablePeerAddresses(own, peerInterface, interfaces, state.arpIgnore) ?? {
         address4,
@@ -172,10 +179,6 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
     linkLocal: own.linkLocal,
     targets: gateway === undefined ? plans : [...plans, gatewayPlan(gateway)],
   };
-}
-
-function hasHostForNode(hosts: ReadonlyMap<string, { readonly node: string }>, node: string): boolean {
-  return [...hosts.values()].some((host) => host.node === node);
 }
 
 /** A gateway is not a node, so its name is "". Its replies prove that this node's own link works. */

@@ -3,6 +3,7 @@
  * Berth's agent, which renews the Lease and publishes its state there.
  */
 
+import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { isRenewed, nodeInfoAnnotations, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
@@ -45,6 +46,21 @@ export interface PeerSources {
   readonly canEvaluateLeases: boolean;
   /** The result of the previous evaluation. */
   readonly peers: Peers;
+}
+
+/**
+ * Whether `evaluatePeers` must run, provided that no Lease has expired since `before`. Looks only at the Leases that
+ * changed, so a renewal costs the same in a cluster of any size.
+ */
+export function mayPeersHaveChanged(sources: Omit<PeerSources, "peers">, before: PeerSources, now: number): boolean {
+  const { peerLeases, nodes, canEvaluateLeases } = sources;
+  if (nodes !== before.nodes || canEvaluateLeases !== before.canEvaluateLeases) return true;
+  if (peerLeases.countFromMs !== before.peerLeases.countFromMs) return true;
+  return changedKeys(before.peerLeases.peers, peerLeases.peers).some(
+    (name) =>
+      name !== peerLeases.self &&
+      (!peerLeases.peers.has(name) || evaluatePeerWithLease(name, sources, before, now) !== before.peers.get(name)),
+  );
 }
 
 /** Returns the previous map if no peer was added, removed or changed. */

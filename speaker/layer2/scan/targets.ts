@@ -8,9 +8,17 @@ import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../..
 import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
 import type { NextAddresses } from "../../../lib/model/next-addresses.ts";
 import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
-import type { AddressEndpoints } from "../../eligibility/endpoints.ts";
+import { ANY_ENDPOINT } from "../../eligibility/endpoints.ts";
 import { interfacesForAddress, type NodeInterface } from "../candidates/interfaces.ts";
-import { type Candidate, type ClusterNode, rankCandidates } from "../candidates/order.ts";
+import {
+  type Candidate,
+  type ClusterNode,
+  findCandidates,
+  markIsolated,
+  type Ranking,
+  rankOf,
+} from "../candidates/order.ts";
+import { rendezvousWeights } from "../candidates/rendezvous.ts";
 
 export interface ScanTarget {
   readonly address: string;
@@ -59,14 +67,6 @@ export function findPoolInterfaces(
   return [...new Set(names)].sort();
 }
 
-/** No Service has the address yet, so endpoints do not restrict the candidates. */
-const ANY_ENDPOINT: AddressEndpoints = {
-  hasServices: true,
-  hasAny: true,
-  readyNodes: undefined,
-  servingNodes: undefined,
-};
-
 /** Returns the targets in allocation order. `nodes` includes this node. */
 export function selectScanTargets(
   next: readonly NextAddresses[],
@@ -81,11 +81,13 @@ export function selectScanTargets(
       const ip = { family: range.family, value: range.first };
       const own = interfacesForAddress(topology.interfaces, l2.interfaces, ip).find((iface) => iface.carrier);
       if (own === undefined) continue;
-      // Candidates are ranked by a hash of `address`, so pass the pool's name as `address`. The first free address
-      // would not do: it changes with every allocation, which would keep moving the scan to another node.
-      const rankingInput = { address: pool, ip, l2, endpoints: ANY_ENDPOINT };
-      if (!isScanner.has(own.name))
-        isScanner.set(own.name, isFirstOnSegment(rankCandidates(rankingInput, nodes).ordered, topology));
+      if (!isScanner.has(own.name)) {
+        // No Service has the address yet, so endpoints do not restrict the candidates.
+        const candidates = markIsolated(findCandidates({ address: pool, ip, l2, endpoints: ANY_ENDPOINT }, nodes));
+        // Rank by a hash of the pool's name. The first free address would not do: it changes with every allocation,
+        // which would keep moving the scan to another node.
+        isScanner.set(own.name, isFirstOnSegment({ candidates, weightOf: rendezvousWeights(pool) }, topology));
+      }
       if (isScanner.get(own.name) !== true) continue;
       const limit = MAX_SCAN_TARGETS - targets.length;
       if (limit === 0) return targets;
@@ -99,15 +101,15 @@ export function selectScanTargets(
  * Whether this node is the first of the ranked candidates on its segment. Two nodes that wrongly assume that they are
  * on different segments both scan, which is harmless.
  */
-function isFirstOnSegment(ordered: readonly Candidate[], { node, segmentOf }: ScanTopology): boolean {
-  const own = ordered.find((candidate) => candidate.node === node);
+function isFirstOnSegment(ranking: Ranking, { node, segmentOf }: ScanTopology): boolean {
+  const own = ranking.candidates.get(node);
   if (own === undefined) return false;
   const ownSegment = segmentOf(node, own.interface);
   const isOnOwnSegment = (candidate: Candidate): boolean => {
     const otherSegment = segmentOf(candidate.node, candidate.interface);
     return ownSegment === undefined || otherSegment === undefined || otherSegment === ownSegment;
   };
-  return ordered.find(isOnOwnSegment) === own;
+  return rankOf(ranking, node, isOnOwnSegment) === 0;
 }
 
 function targetsInRange(

@@ -191,7 +191,7 @@ export class ContinuityChecker {
     const placement = process.state.placements.get(meta.name);
     // No node is eligible, or this one is not. Without an endpoint there is nothing to announce.
     return placement === undefined ||
-      placement.ordered.length === 0 ||
+      placement.candidates.size === 0 ||
       requiresImmediateWithdrawal(placement.eligibility.exclusion)
       ? undefined
       : process;

@@ -138,7 +138,7 @@ export class LivenessChecker {
 
   #hasCandidate({ meta }: VirtualIP): boolean {
     return [...this.#options.simulation.processes.values()].some((processes) =>
-      processes.some(({ state }) => isActing(state) && (state.placements.get(meta.name)?.ordered.length ?? 0) > 0),
+      processes.some(({ state }) => isActing(state) && (state.placements.get(meta.name)?.candidates.size ?? 0) > 0),
     );
   }
 }

@@ -2,7 +2,9 @@
  * The first candidate's announcements are rate-limited, so the second candidate, 100 ms later, has not seen them all.
  * Both then announce without a record.
  */
+
 import { expect, test } from "@jest/globals";
+import { orderCandidates } from "../../../speaker/layer2/candidates/order.ts";
 import { longTest } from "../../long-test.ts";
 import { injectFault } from "../random/faults.ts";
 import { ADDRESS, allViolations, clusterWithOneHolder, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
@@ -25,7 +27,8 @@ longTest.each([1, 2, 3])(
 test("if the failed holder announces between the new holder's rounds, a third node without API access trusts the last announcer", () => {
   const { cluster, holder } = settledCluster();
   const { network } = cluster;
-  const order = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.ordered ?? [];
+  const placement = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS);
+  const order = placement === undefined ? [] : orderCandidates(placement);
   const [newHolder = "", third = ""] = order.map(({ node }) => node).filter((node) => node !== holder);
   cluster.setApiReachable(third, false);
   network.deaf.add(holder);
@@ -52,7 +55,8 @@ test.each([1, 2, 3, 5, 6])(
   (seed) => {
     const { cluster, holder } = settledCluster({ seed });
     const { network } = cluster;
-    const order = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.ordered ?? [];
+    const placement = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS);
+    const order = placement === undefined ? [] : orderCandidates(placement);
     const [newHolder = "", named = ""] = order.map(({ node }) => node).filter((node) => node !== holder);
     cluster.setApiReachable(newHolder, false);
     cluster.run(13_000);

@@ -9,7 +9,7 @@ import { isDrainedAndReplaceable } from "../../candidates/order.ts";
 import type { ExclusionReason } from "../../reasons.ts";
 import { TIMES } from "../../times.ts";
 import { claimAddress, handOverTo } from "../api-calls.ts";
-import { availableSuccessors, bestSuccessor, ownCandidate } from "../candidate-order.ts";
+import { bestSuccessor, ownCandidate } from "../candidate-order.ts";
 import { type ElectionContext, isDueElseWake, stopAnnouncing } from "../context.ts";
 import { handOverReason } from "../hand-over.ts";
 import { considerVoluntaryMove } from "../voluntary-moves.ts";
@@ -20,15 +20,16 @@ export function runHolderRole(context: ElectionContext): void {
   if (state.pendingRead !== undefined || state.record === undefined) return;
   // `exclusion` is set if this node is no longer a candidate, and says why.
   const { exclusion } = placement.eligibility;
-  const next = bestSuccessor(context);
   trackDeselection(context);
   if (exclusion !== undefined) {
+    const next = bestSuccessor(context);
     if (next !== undefined) handOverTo(context, next, handOverReason(exclusion));
     else if (shouldWithdrawWithoutSuccessor(exclusion) && !isWaitingForJoiningNode(context))
       stopAnnouncing(context, "not-candidate");
   } else if (context.view.handingOverAll) {
     // This node is shutting down and marks its Lease as leaving. Other nodes take over by themselves when they see that
     // mark, so wait a moment before handing over. Without a successor, keep announcing until the process exits.
+    const next = bestSuccessor(context);
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
@@ -53,7 +54,7 @@ function isWaitingForJoiningNode(context: ElectionContext): boolean {
   const sinceMs = context.state.announcing?.deselectedMs;
   return (
     sinceMs !== undefined &&
-    context.placement.excluded.some(({ reason }) => reason === "no-speaker" || reason === "speaker-lease-expired") &&
+    context.placement.excluded().some(({ reason }) => reason === "no-speaker" || reason === "speaker-lease-expired") &&
     !isDueElseWake(context, sinceMs + TIMES.joinWaitMs)
   );
 }
@@ -63,11 +64,13 @@ function isWaitingForJoiningNode(context: ElectionContext): boolean {
  * while another candidate is not.
  */
 function handOverIfRequested(context: ElectionContext): boolean {
-  const requested = availableSuccessors(context).find(
+  if (!context.placement.candidates.has(context.state.moveTo ?? "")) return false;
+  const requested = bestSuccessor(
+    context,
     (candidate) =>
       candidate.node === context.state.moveTo &&
       !candidate.isolated &&
-      !isDrainedAndReplaceable(candidate, context.placement.ordered),
+      !isDrainedAndReplaceable(candidate, context.placement.candidates.values()),
   );
   if (requested !== undefined) handOverTo(context, requested, "hand-over-asked");
   return requested !== undefined;

@@ -5,11 +5,11 @@
  * may announce the address.
  *
  * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process (Berth's
- * agent on a node). `placement` has the address's candidates in order of preference (`ordered`) and the local
+ * agent on a node). `placement` has the address's `candidates` and the local
  * interfaces that can announce it (`eligibility.usable`). `context.view` is the node-wide state.
  */
 import type { Holder } from "../../../../lib/model/virtual-ip.ts";
-import type { Candidate } from "../../candidates/order.ts";
+import { type Candidate, rankOf } from "../../candidates/order.ts";
 import { TIMES } from "../../times.ts";
 import { advancePendingRead, claimAddress, requestRead } from "../api-calls.ts";
 import { bestSuccessor, ownCandidate } from "../candidate-order.ts";
@@ -108,7 +108,7 @@ function resumeWithoutApi(context: ElectionContext): void {
   const pendingRead = state.pendingRead;
   if (pendingRead === undefined || state.task.kind === "probe") return;
   if (context.view.hasApi && !pendingRead.failed) return;
-  const rank = context.placement.ordered.findIndex((candidate) => candidate.node === context.view.node);
+  const rank = rankOf(context.placement, context.view.node);
   // A pseudo-random delay of under 50 ms, so that two nodes do not resume together.
   const jitterMs = (state.lastRequestId * 37 + rank * 13) % 50;
   // `isDueElseWake` returns whether the time has come, and otherwise schedules this code to run again then.

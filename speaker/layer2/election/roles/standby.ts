@@ -2,7 +2,7 @@
  * The standby role: the record (`VirtualIP.status.holder`) names another speaker (Berth's process on each node) as the
  * holder that announces the address, or names none. If the address has no working holder, this node claims it by
  * writing itself into the record. The candidates (nodes that may announce the address) take turns: each waits for a
- * time that grows with its rank, its position in an order that all nodes compute (`placement.ordered`).
+ * time that grows with its rank, its position in an order that all nodes compute.
  *
  * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
  * - `view.handingOverAll` means that this speaker is shutting down and passing all its addresses to other nodes.
@@ -106,10 +106,11 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
   // No other host replies to this node, so its own link may be broken.
   if (isIsolated(context)) return undefined;
   const reason = holderFailureByLease(context, record.node);
+  if (reason === undefined) return undefined;
   // A node on another L2 segment cannot probe the holder, so it leaves the claim to candidates on the holder's segment.
   if (reason === "holder-lease-expired" && shouldDeferToHolderSegment(context, record)) return undefined;
   const rank = ownRankWithout(context, record.node);
-  return reason && { reason, notBeforeMs: sinceMs + rank * TIMES.leaseRankDelayMs, probeFirst: true };
+  return { reason, notBeforeMs: sinceMs + rank * TIMES.leaseRankDelayMs, probeFirst: true };
 }
 
 function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: number): ClaimPlan | undefined {
@@ -132,7 +133,7 @@ function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: 
  */
 function connectivityKnownAtMs(context: ElectionContext): number {
   const own = ownCandidate(context);
-  if (own === undefined || own.hasConnectivity !== undefined || context.placement.ordered.length < 2) return 0;
+  if (own === undefined || own.hasConnectivity !== undefined || context.placement.candidates.size < 2) return 0;
   return (context.view.connectivity.get(own.interface)?.sinceMs ?? 0) + TIMES.startupSettleMs;
 }
 

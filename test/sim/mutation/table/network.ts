@@ -1,4 +1,5 @@
 /** Mutations of the rules for probing, replies and self-fencing (see table.ts). */
+import { withChanges } from "../../../../lib/collections/sharded-map.ts";
 import type { Candidate } from "../../../../speaker/layer2/candidates/order.ts";
 import type { DetectorState } from "../../../../speaker/layer2/detector/detector.ts";
 import type { Target } from "../../../../speaker/layer2/detector/target.ts";
@@ -49,10 +50,9 @@ function withoutConnectivity(effect: SpeakerEffect): SpeakerEffect {
 /** Changes a node's view of itself as a candidate. */
 function changeOwnCandidate(state: SpeakerState, change: (own: Candidate) => Partial<Candidate>): SpeakerState {
   const placements = [...state.placements].map(([name, placement]) => {
-    const ordered = placement.ordered.map((candidate) =>
-      candidate.node === state.node ? { ...candidate, ...change(candidate) } : candidate,
-    );
-    return [name, { ...placement, ordered }] as const;
+    const own = placement.candidates.get(state.node);
+    const candidates = withChanges(placement.candidates, [[state.node, own && { ...own, ...change(own) }]]);
+    return [name, { ...placement, candidates }] as const;
   });
   return { ...state, placements: new Map(placements) };
 }

@@ -2,6 +2,7 @@
  * The main table of mutation tests. Each entry has a protocol rule, the mutation that breaks it, and the scenario that
  * must detect that.
  */
+import { orderCandidates } from "../../../../speaker/layer2/candidates/order.ts";
 import type { TargetPlan, WatchPlan } from "../../../../speaker/layer2/detector/types.ts";
 import type { AddressState } from "../../../../speaker/layer2/election/state.ts";
 import type { SpeakerEffect, SpeakerState } from "../../../../speaker/layer2/node/state.ts";
@@ -20,7 +21,8 @@ export interface MutationCase {
 /** Makes the first candidate claim addresses that a live node holds. */
 function preemptHolder(effects: readonly SpeakerEffect[], state: SpeakerState, now: number): readonly SpeakerEffect[] {
   const claims = [...state.addresses.values()].flatMap((address): readonly SpeakerEffect[] => {
-    const first = state.placements.get(address.name)?.ordered[0];
+    const placement = state.placements.get(address.name);
+    const first = placement && orderCandidates(placement)[0];
     const { record, task } = address;
     const isIdle = task.kind === "none" && record !== undefined && now > address.recordSeenMs + 2_000;
     if (first?.node !== state.node || !isIdle || record.node === state.node || record.node === "") return [];

@@ -11,12 +11,9 @@ import {
   usableInterfaces,
   withParsedSubnets,
 } from "../../../../speaker/layer2/candidates/interfaces.ts";
-import type { ClusterNode } from "../../../../speaker/layer2/candidates/order.ts";
-import {
-  type ClusterSnapshot,
-  computePlacement,
-  listClusterNodes,
-} from "../../../../speaker/layer2/candidates/placement.ts";
+import { type ClusterNode, orderCandidates } from "../../../../speaker/layer2/candidates/order.ts";
+import { type ClusterSnapshot, listClusterNodes } from "../../../../speaker/layer2/candidates/placement.ts";
+import { Placer } from "../../../../speaker/layer2/candidates/placer.ts";
 import type { Link, LinkAddress } from "../../../../speaker/sockets/link.ts";
 import { meta, nodeObject } from "../../../sim/world/objects.ts";
 
@@ -200,14 +197,16 @@ describe("the placement of an address", () => {
     connectivity: {},
     announcesDespiteExcludeLabel: true,
     sameSegmentPairs: new Set(),
-    endpoints: new Map([
-      ["default/web", endpoints(["n1"])],
-      ["default/api", endpoints(["n2"])],
-    ]),
     ...changes,
   });
-  const at = (one: VirtualIP, changes: Partial<ClusterSnapshot> = {}, others: readonly ClusterNode[] = []) =>
-    computePlacement(one, cluster(changes), listClusterNodes(cluster(changes), others));
+  const byService = new Map([
+    ["default/web", endpoints(["n1"])],
+    ["default/api", endpoints(["n2"])],
+  ]);
+  const at = (one: VirtualIP, changes: Partial<ClusterSnapshot> = {}, others: readonly ClusterNode[] = []) => {
+    const placement = new Placer(cluster(changes), others).place(one, byService);
+    return placement && { ...placement, ordered: orderCandidates(placement), excluded: placement.excluded() };
+  };
 
   test.each([
     ["answered-by-kernel", "Cluster", false],

@@ -97,8 +97,11 @@ export function place(order = "abc", changes: Partial<Placement["eligibility"]> 
   const reason = changes.exclusion ?? "node-selector";
   const usable = [{ interface: "eth0", mac: MACS["a"] ?? "" }];
   return {
-    ordered: [...order].map(candidate),
-    excluded: [..."abc"].filter((node) => !order.includes(node)).map((node) => ({ node, reason })),
+    ip: { family: 4, value: 0n },
+    candidates: new Map([...order].map((node) => [node, candidate(node)])),
+    weightOf: (node) => -order.indexOf(node),
+    excluded: () => [..."abc"].filter((node) => !order.includes(node)).map((node) => ({ node, reason })),
+    exclusionOf: (node) => (order.includes(node) ? undefined : reason),
     eligibility: {
       ...{
         exclusion: rule,
@@ -113,6 +116,14 @@ export function place(order = "abc", changes: Partial<Placement["eligibility"]> 
     },
     isReporter: order === "",
   };
+}
+
+export function withCandidates(
+  placement: Placement,
+  change: (node: string) => Partial<Candidate> | undefined,
+): Placement {
+  const candidates = [...placement.candidates].map(([node, one]) => [node, { ...one, ...change(node) }] as const);
+  return { ...placement, candidates: new Map(candidates) };
 }
 
 export function holder(node: string, epoch: number, changes: Partial<Holder> = {}): Holder {

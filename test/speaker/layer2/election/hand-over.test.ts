@@ -114,7 +114,7 @@ describe("no longer a candidate", () => {
   test.each(["no-speaker", "speaker-lease-expired"] as const)(
     "a deselected holder waits 10 s for a selected node with %s",
     (reason) => {
-      const alone = { ...place(""), excluded: [{ node: "b", reason }] };
+      const alone = { ...place(""), excluded: () => [{ node: "b", reason }] };
       const waiting = next(HOLDING, { place: alone });
       expect([summarise(waiting), waiting.wakeAt]).toEqual(["answers | ", waiting.now + 10_000]);
       expect(summarise(next(waiting, { place: place("b"), afterMs: 9_999 }))).toContain("write b@4 from a");

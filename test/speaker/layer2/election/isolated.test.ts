@@ -5,7 +5,19 @@ import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../../speaker/layer2/candidates/order.ts";
 import type { Placement } from "../../../../speaker/layer2/candidates/placement.ts";
 import type { SpeakerView } from "../../../../speaker/layer2/election/types.ts";
-import { holder, NOW, next, peer, place, readResponse, runSteps, summarise, type TestStep, vip } from "./fixtures.ts";
+import {
+  holder,
+  NOW,
+  next,
+  peer,
+  place,
+  readResponse,
+  runSteps,
+  summarise,
+  type TestStep,
+  vip,
+  withCandidates,
+} from "./fixtures.ts";
 
 /**
  * A placement with the given connectivity for this node (`a`) and the others. An isolated node comes last in the
@@ -16,8 +28,7 @@ function withConnectivity(
   own: Partial<Candidate>,
   others: Partial<Candidate> = { hasConnectivity: true },
 ): Placement {
-  const { ordered, ...rest } = place(order);
-  return { ...rest, ordered: ordered.map((one) => ({ ...one, ...(one.node === "a" ? own : others) })) };
+  return withCandidates(place(order), (node) => (node === "a" ? own : others));
 }
 
 const ISOLATED = { hasConnectivity: false, isolated: true, demoted: true } as const;

@@ -80,7 +80,7 @@ describe("conditions cost a bounded number of writes", () => {
   });
 
   test("two reporters with different views of the nodes write once each", () => {
-    const views = [place(""), { ...place(""), excluded: [{ node: "b", reason: "no-carrier" as const }] }];
+    const views = [place(""), { ...place(""), excluded: () => [{ node: "b", reason: "no-carrier" as const }] }];
     let now: readonly StepOutcome[] = views.map((view) => runSteps(vip(), { place: view }));
     let latest = now.flatMap(({ effects }) => conditionsOf(effects));
     let writes = 0;

@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { SpeakerView } from "../../../../speaker/layer2/election/types.ts";
-import { createView, holder, place, runSteps, summarise, vip } from "./fixtures.ts";
+import { createView, holder, place, runSteps, summarise, vip, withCandidates } from "./fixtures.ts";
 
 /** The Lease of the holder b has expired. `segments` gives each node's segment name, or `-` if it publishes none. */
 function expiredOnSegments(segments: Readonly<Record<"a" | "b" | "c", string>>): Partial<SpeakerView> {
@@ -45,9 +45,10 @@ describe("the holder's Lease has expired", () => {
 
   test("probes if c is on the holder's segment but isolated", () => {
     const there = expiredOnSegments({ a: "y", b: "x", c: "x" });
-    const { ordered, ...rest } = place("ac");
-    const deaf = ordered.map((one) => (one.node === "c" ? { ...one, hasConnectivity: false, isolated: true } : one));
-    expect(summarise(runSteps(vip(holder("b", 3)), { world: there, place: { ...rest, ordered: deaf } }))).toBe(PROBES);
+    const deaf = withCandidates(place("ac"), (node) =>
+      node === "c" ? { hasConnectivity: false, isolated: true } : {},
+    );
+    expect(summarise(runSteps(vip(holder("b", 3)), { world: there, place: deaf }))).toBe(PROBES);
   });
 
   test("does not wait if the holder's Node is gone or its Lease was released", () => {

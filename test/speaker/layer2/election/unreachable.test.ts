@@ -38,7 +38,7 @@ test("a node that is not the holder sets no condition", () => {
 
 test("names a node whose kernel also replies for the address, with a remedy", () => {
   const rival = { node: "c", reason: "no-local-endpoint" } as const;
-  const there = { ...place(), excluded: [rival], kernelAnsweringNodes: ["c"] };
+  const there = { ...place(), excluded: () => [rival], kernelAnsweringNodes: ["c"] };
   const told = runSteps(vip(holder("a", 3)), { place: there });
   const conflicts = told.effects.flatMap((one) => (one.type === "condition" ? [one.claim] : []));
   expect(conflicts).toContainEqual({

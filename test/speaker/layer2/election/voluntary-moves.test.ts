@@ -3,7 +3,6 @@ import { describe, expect, test } from "@jest/globals";
 import type { Candidate } from "../../../../speaker/layer2/candidates/order.ts";
 import type { Placement } from "../../../../speaker/layer2/candidates/placement.ts";
 import {
-  candidate,
   holder,
   next,
   peer,
@@ -13,12 +12,13 @@ import {
   summarise,
   type TestStep,
   vip,
+  withCandidates,
 } from "./fixtures.ts";
 
 /** Candidates in the order of the letters; `a` is this node. */
 function placed(order: string, changes: Readonly<Record<string, Partial<Candidate>>>): Placement {
   const usable = place(order).eligibility.usable.map((one) => ({ ...one, fault: changes["a"]?.fault }));
-  return { ...place(order, { usable }), ordered: [...order].map((node) => ({ ...candidate(node), ...changes[node] })) };
+  return withCandidates(place(order, { usable }), (node) => changes[node]);
 }
 
 const PREFER_B = placed("bac", { b: { preference: 10 } });

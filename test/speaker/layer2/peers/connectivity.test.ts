@@ -90,7 +90,8 @@ describe("the node's own view", () => {
   });
 
   test("recomputes the candidate order when only its Lease's connectivity changes", () => {
-    const ownOf = (state: SpeakerState) => state.placements.get(ADDRESS)?.ordered.map((one) => one.hasConnectivity);
+    const ownOf = (state: SpeakerState) =>
+      [...(state.placements.get(ADDRESS)?.candidates.values() ?? [])].map((one) => one.hasConnectivity);
     const back = [hears(true), hears(false), ownLease({ eth0: false }), hears(true)];
     expect(ownOf(once(...back).state)).toEqual([false]);
     expect(ownOf(once(...back, ownLease({ eth0: true })).state)).toEqual([true]);
