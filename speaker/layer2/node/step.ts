@@ -205,11 +205,25 @@ function syncWorker({ before, now, effects }: Step, current: SpeakerState, watch
     effects.push(listenEffect(state));
     state = { ...state, listening: { ...listening, isStale: false, sentMs: now } };
   }
-  if (!watchPlanStale && !watchInputsChanged(before, state) && now < sentWatchPlan.wakeAt) return state;
-  const { plan, wakeAt: planAt } = buildWatchPlan(state, now);
+  const delayedMs = now + watchPlanDelayMs(state);
+  const dueMs = watchPlanStale ? Math.min(sentWatchPlan.wakeAt, delayedMs) : sentWatchPlan.wakeAt;
+  if (now < dueMs && !watchInputsChanged(before, state))
+    return { ...state, sentWatchPlan: { ...sentWatchPlan, wakeAt: dueMs } };
+  const { plan, wakeAt } = buildWatchPlan(state, now);
   const text = JSON.stringify(plan);
   if (text !== sentWatchPlan.text) effects.push({ type: "worker", message: { type: "watch", plan } });
-  return { ...state, sentWatchPlan: { text, wakeAt: planAt } };
+  return { ...state, sentWatchPlan: { text, wakeAt: Math.max(wakeAt, delayedMs) } };
+}
+
+/**
+ * How long changes to addresses are collected before the watch plan is rebuilt. A plan lists every address and peer, so
+ * the delay grows with their number, by 4 ms per full hundred. To the failure detector, it looks like a slow API watch.
+ * It stays far below `TIMES.speakerRestartGraceMs`, so probes for an address that has gone cause no take-over. There
+ * is no delay while a speaker shuts down, because an outdated plan can then interrupt a hand-over for some milliseconds.
+ */
+function watchPlanDelayMs({ addresses, peers, shutdown }: SpeakerState): number {
+  if (shutdown !== undefined || peers.values().some(({ speaker }) => speaker?.leaving)) return 0;
+  return Math.min(4 * Math.floor((addresses.size + peers.size) / 100), 250);
 }
 
 /**

@@ -4,7 +4,7 @@ import { changedKeys } from "../../../../lib/collections/sharded-map.ts";
 import type { L2Rules } from "../../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../../lib/model/virtual-ip.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
-import type { SpeakerInput, SpeakerState } from "../../../../speaker/layer2/node/state.ts";
+import type { SpeakerInput, SpeakerState, SpeakerStep } from "../../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../../speaker/layer2/node/step.ts";
 import { endpointsOn, nodeObject, virtualIP } from "../../../sim/world/objects.ts";
 import { ADDRESS, lease, nodeInfo, record, STARTUP_INPUTS, worker } from "./startup-inputs.ts";
@@ -46,6 +46,19 @@ test("a VirtualIP event affects only that address, and evaluates no nodes", () =
   expect(changedKeys(warm.placements, state.placements)).toEqual([ADDRESS]);
   expect(changedKeys(warm.addresses, state.addresses)).toEqual([ADDRESS]);
   expect(state.placements.get(ADDRESS)?.candidates).toBe(warm.placements.get(LAST)?.candidates);
+});
+
+test("with over a hundred addresses, changes within 4 ms share one watch plan", () => {
+  const remove = (name: string): SpeakerInput[] => [{ type: "virtual-ip", name, vip: undefined }];
+  const watchedCounts = ({ effects }: SpeakerStep) =>
+    effects
+      .flatMap((effect) => (effect.type === "worker" && effect.message.type === "watch" ? [effect.message.plan] : []))
+      .map(({ segments }) => segments[0]?.targets.map(({ vips }) => vips.length));
+  const first = stepSpeaker(SETTLED, remove(ADDRESS), 2_100);
+  const second = stepSpeaker(first.state, remove(LAST), 2_103);
+  expect(second.wakeAt).toBe(2_104);
+  const third = stepSpeaker(second.state, [{ type: "tick" }], 2_104);
+  expect([first, second, third].map(watchedCounts)).toEqual([[], [], [[148]]]);
 });
 
 test("a verdict runs only the elections of that node's addresses", () => {
