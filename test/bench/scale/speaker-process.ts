@@ -3,7 +3,7 @@
  * "events" or "growth", then the fields of a Shape. Prints one JSON line per Result.
  */
 import type { SpeakerInput } from "../../../speaker/layer2/node/state.ts";
-import { type Measurement, percentile, runs, tenths } from "../figures.ts";
+import { type Measurement, runs, tenths } from "../figures.ts";
 import { Cluster, OWN_NODE, type Shape, worker } from "./speaker-cluster.ts";
 
 export interface Result extends Measurement {
@@ -72,16 +72,16 @@ async function measureDeaths(cluster: Cluster, shape: Shape): Promise<void> {
   print({ name: "lease-expiry", unit: "ms", samples: expiries });
 }
 
-/** The total time to start with all addresses, and to create and then delete them one at a time, 100 events a second. */
+/** The total time to start with all addresses, and to create and then delete them one at a time, 500 events a second. */
 async function totalsMs(shape: Shape): Promise<Record<"start" | "create" | "delete", number>> {
   const start = await new Cluster(shape).start(shape.addresses);
   const cluster = new Cluster(shape);
   await cluster.start(0);
-  await cluster.wait(3_000);
+  await cluster.wait(1_000);
   const forAll = async (events: (index: number) => readonly SpeakerInput[]): Promise<number> => {
     let totalMs = 0;
     for (let index = 0; index < shape.addresses; index++)
-      for (const event of events(index)) totalMs += await cluster.step([event], 10);
+      for (const event of events(index)) totalMs += await cluster.step([event], 2);
     return totalMs;
   };
   const create = await forAll((at) => [cluster.endpoints(at), cluster.newAddress(at), cluster.heldAddress(at)]);
@@ -91,14 +91,11 @@ async function totalsMs(shape: Shape): Promise<Record<"start" | "create" | "dele
 
 async function measureGrowth(shape: Shape): Promise<void> {
   const small = { ...shape, addresses: shape.addresses / 10 };
-  // The first run includes compiling, which would flatter the ratio. The median leaves it out.
-  const tenthRuns = [await totalsMs(small), await totalsMs(small), await totalsMs(small)];
-  const all = await totalsMs(shape);
+  // The first run includes compiling, which would flatter the ratio.
+  await totalsMs(small);
+  const [tenth, all] = [await totalsMs(small), await totalsMs(shape)];
   for (const name of ["start", "create", "delete"] as const) {
-    const tenthMs = percentile(
-      tenthRuns.map((totals) => totals[name]),
-      0.5,
-    );
+    const tenthMs = tenth[name];
     const also = { tenthMs: tenths(tenthMs), allMs: tenths(all[name]) };
     print({ name, unit: "times", samples: [all[name] / tenthMs], also });
   }
