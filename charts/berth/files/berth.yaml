@@ -1751,11 +1751,13 @@ spec:
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
           # Limit the V8 heap, as for the controller. Compaction frees pages left half empty by a load spike. Small
-          # semi-spaces also keep garbage collection pauses short.
+          # semi-spaces also keep garbage collection pauses short. Without V8's baseline compiler, Sparkplug, only hot
+          # functions are compiled to machine code.
           command:
             - /usr/local/bin/node
             - --optimize-for-size
             - --compact-on-every-full-gc
+            - --no-sparkplug
             - --max-semi-space-size=1
             - --max-old-space-size=192
             - /app/speaker.js
