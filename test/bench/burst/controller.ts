@@ -36,12 +36,13 @@ export class MeasuredController {
     }
   }
 
-  static async start(server: ApiServer): Promise<MeasuredController> {
+  static async start(server: ApiServer, nodeFlags: readonly string[] = []): Promise<MeasuredController> {
     const { node, program } = await shippedNode(server);
     const id = String(userId);
     const user = ["--reuid", id, "--regid", id, "--clear-groups", "--bounding-set=-all", "--no-new-privs"];
     // Extra Node.js flags, for profiling.
     const extra = (process.env["BERTH_BENCH_NODE_FLAGS"] ?? "").split(" ").filter((flag) => flag !== "");
+    extra.push(...nodeFlags);
     const argv = [...killedWithParent(user), ...node, ...extra, program, "--kubeconfig", server.controllerKubeconfig];
     return new MeasuredController(argv);
   }

@@ -44,10 +44,10 @@ export async function createCluster(api: KubeApi, { nodes, layer2Nodes }: Cluste
 }
 
 /** Updates the Nodes' status in turn at the kubelets' rate, until the process exits. */
-export function startKubelets(api: KubeApi, nodes: number): void {
+export function startKubelets(api: KubeApi, { nodes, slowdown }: ClusterSize): void {
   let next = 0;
   // An update fails while the server restarts. A kubelet would retry it, but the next one follows soon enough.
-  setInterval(() => reportStatus(api, next++ % nodes).catch(() => undefined), STATUS_INTERVAL_MS / nodes);
+  setInterval(() => reportStatus(api, next++ % nodes).catch(() => undefined), (STATUS_INTERVAL_MS * slowdown) / nodes);
 }
 
 async function forEachIndex(count: number, action: (index: number) => Promise<void>): Promise<void> {

@@ -7,6 +7,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { getPriority, setPriority } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createKubeApi } from "../../../lib/kube/client.ts";
 import { loadKubeConfig } from "../../../lib/kube/kubeconfig.ts";
@@ -22,22 +23,25 @@ import { formatFigure, type Measurement, tenths } from "../figures.ts";
 import { API_SCALE, type ClusterSize } from "./api.ts";
 import { createCluster, LEASES_PATH, nodeName, SERVICES, startKubelets } from "./api-cluster.ts";
 import { longestGapSeconds, type SpeakerHistory, secondsUntilFirst } from "./api-history.ts";
+import { slowClockFlag } from "./api-slow-clock.ts";
 
-const REST_S = 21;
+const REST_S = 9;
 /** One renewal interval, so that each sample has one renewal by each speaker. */
 const SAMPLE_S = 3;
-const START_LIMIT_MS = 90_000;
-const RESTART_LIMIT_MS = 90_000;
-/** The speakers start at an even pace, as in a rolling update. */
-const START_INTERVAL_MS = 20;
+const START_LIMIT_MS = 60_000;
+const RESTART_LIMIT_MS = 60_000;
+/** Below the server's priority, because real speakers do not compete with it for CPU. */
+const SPEAKER_NICENESS = 5;
 /** The layer 2 speakers have their own processes, so that parsing their lists does not delay the others' renewals. */
-const SPEAKERS_PER_PROCESS = { layer2: 50, others: 500 };
+const SPEAKERS_PER_PROCESS = { layer2: 34, others: 250 };
 
 const [cluster = "", sizeJson = ""] = process.argv.slice(2);
 const size: ClusterSize = JSON.parse(sizeJson);
 const name = `${API_SCALE}/${size.nodes}:${size.layer2Nodes}`;
+const nodeFlags = [slowClockFlag(size.slowdown)];
 const processes: ChildProcess[] = [];
 
+const nowMs = (): number => Date.now() / size.slowdown;
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** The bytes that a process has read and written, which are nearly all TLS records; see proc_pid_io(5). */
@@ -62,9 +66,9 @@ async function countUnmet(
   limitMs: number,
   isMet: (history: SpeakerHistory, index: number) => boolean,
 ): Promise<number> {
-  for (const deadline = Date.now() + limitMs; ; await sleep(1_000)) {
+  for (const deadline = nowMs() + limitMs; ; await sleep(1_000)) {
     const unmet = size.nodes - (await readHistories()).filter(isMet).length;
-    if (unmet === 0 || Date.now() >= deadline) return unmet;
+    if (unmet === 0 || nowMs() >= deadline) return unmet;
   }
 }
 
@@ -72,7 +76,7 @@ async function readCounters(server: ApiServer) {
   const histories = await readHistories();
   return {
     histories,
-    atMs: Date.now(),
+    atMs: nowMs(),
     megabytes: speakerMegabytes(),
     requests: sum(histories.map(({ requests }) => requests)),
     timeouts: sum(histories.map(({ timeouts }) => timeouts)),
@@ -82,24 +86,26 @@ async function readCounters(server: ApiServer) {
   };
 }
 
-/** Returns how many speakers did not reach their steady state. */
-async function startSpeakers(server: ApiServer): Promise<number> {
+async function startController(server: ApiServer): Promise<MeasuredController> {
+  const controller = await MeasuredController.start(server, nodeFlags);
+  await controller.settled(SERVICES);
+  return controller;
+}
+
+async function startSpeakers(server: ApiServer): Promise<void> {
   for (let first = 0; first < size.nodes; ) {
     const count =
       first < size.layer2Nodes
         ? Math.min(SPEAKERS_PER_PROCESS.layer2, size.layer2Nodes - first)
         : Math.min(SPEAKERS_PER_PROCESS.others, size.nodes - first);
-    const args = [server.speakerKubeconfig, first, count, START_INTERVAL_MS].map(String);
-    const child = fork(new URL("api-speakers.ts", import.meta.url), args);
+    const args = [server.speakerKubeconfig, first, count, size.slowdown].map(String);
+    const child = fork(new URL("api-speakers.ts", import.meta.url), args, { execArgv: nodeFlags });
     processes.push(child);
     await once(child, "message");
-    await sleep(count * START_INTERVAL_MS);
+    setPriority(child.pid ?? 0, Math.min(getPriority() + SPEAKER_NICENESS, 19));
     first += count;
   }
-  return countUnmet(
-    START_LIMIT_MS,
-    ({ watchingMs, isInLayer2 }, index) => watchingMs.length > 0 && isInLayer2 === index < size.layer2Nodes,
-  );
+  await countUnmet(START_LIMIT_MS, ({ renewedMs }) => renewedMs.length > 0);
 }
 
 /** The samples are the traffic of the speakers and one controller replica, in both directions. */
@@ -109,9 +115,9 @@ async function measureRest(server: ApiServer, controller: MeasuredController): P
   const traffic = (): number => speakerMegabytes() + megabytesOf(controller.pid);
   const samples: number[] = [];
   while (samples.length < REST_S / SAMPLE_S) {
-    const [startedMs, megabytes] = [Date.now(), traffic()];
-    await sleep(SAMPLE_S * 1_000);
-    samples.push(((traffic() - megabytes) * 1_000) / (Date.now() - startedMs));
+    const [startedMs, megabytes] = [nowMs(), traffic()];
+    await sleep(SAMPLE_S * 1_000 * size.slowdown);
+    samples.push(((traffic() - megabytes) * 1_000) / (nowMs() - startedMs));
   }
   const after = await readCounters(server);
   const perSecond = (difference: number): number => (difference * 1_000) / (after.atMs - before.atMs);
@@ -137,17 +143,19 @@ async function measureRest(server: ApiServer, controller: MeasuredController): P
  */
 async function measureRestart(server: ApiServer): Promise<Measurement> {
   const before = await readCounters(server);
+  const killedMs = nowMs();
   // Responses that were already on their way do not count.
-  const killedMs = Date.now() + 500;
+  const isAfterKill = (timeMs: number): boolean => timeMs > killedMs + 1_000;
   await server.restart();
-  const readyMs = Date.now();
-  const unrecovered = await countUnmet(RESTART_LIMIT_MS, ({ watchingMs }) => (watchingMs.at(-1) ?? 0) > killedMs);
+  const readyMs = nowMs();
+  const unrecovered = await countUnmet(RESTART_LIMIT_MS, ({ watchingMs }) => watchingMs.some(isAfterKill));
   const after = await readCounters(server);
   const seconds = (after.atMs - before.atMs) / 1_000;
-  const until = (timesMs: readonly number[]): number => secondsUntilFirst(timesMs, killedMs) ?? seconds;
+  const until = (timesMs: readonly number[]): number =>
+    secondsUntilFirst(timesMs.filter(isAfterKill), killedMs) ?? seconds;
   const longestGap = (renewedMs: readonly number[]) => longestGapSeconds(renewedMs, before.atMs, after.atMs);
   const laterGap = (renewedMs: readonly number[]): number => {
-    const later = renewedMs.filter((time) => time > killedMs);
+    const later = renewedMs.filter(isAfterKill);
     return longestGapSeconds(later, later[0] ?? after.atMs, after.atMs);
   };
   const also = {
@@ -172,18 +180,31 @@ try {
   const admin = createKubeApi({ config: loadKubeConfig(server.adminKubeconfig), userAgent: "kubelet" });
   await createCluster(admin, size);
   const nodeBytes = JSON.stringify(await admin.get(apiPath("v1", "nodes", { name: nodeName(0) }))).length;
-  const controller = await MeasuredController.start(server);
-  await controller.settled(SERVICES);
+  const firstController = await startController(server);
   const isAnnotated = async (): Promise<true | undefined> => {
     const leases = items(fields(await admin.get(LEASES_PATH))["items"]).flatMap((raw) => parseSpeakerLease(raw) ?? []);
     // While no speaker is running, the controller keeps one extra node in the group.
     return leases.filter((lease) => !mayLeaveLayer2(lease)).length <= size.layer2Nodes + 1 || undefined;
   };
   await waitFor("the controller to annotate the Leases", isAnnotated, { timeoutMs: START_LIMIT_MS, everyMs: 1_000 });
-  startKubelets(admin, size.nodes);
-  const unsettled = await startSpeakers(server);
+  // The speakers start sooner if the controller does not take CPU time from them.
+  await firstController.stop();
+  startKubelets(admin, size);
+  await startSpeakers(server);
+  const controller = await startController(server);
+  const unsettled = await countUnmet(
+    START_LIMIT_MS,
+    ({ watchingMs, isInLayer2 }, index) => watchingMs.length > 0 && isInLayer2 === index < size.layer2Nodes,
+  );
   const { samples, also } = await measureRest(server, controller);
-  console.log(formatFigure({ name: `${name}/rest`, unit: "MB/s", samples, also: { ...also, unsettled, nodeBytes } }));
+  console.log(
+    formatFigure({
+      name: `${name}/rest`,
+      unit: "MB/s",
+      samples,
+      also: { ...also, unsettled, nodeBytes, slowdown: size.slowdown },
+    }),
+  );
   console.log(formatFigure({ name: `${name}/restart`, unit: "s", ...(await measureRestart(server)) }));
 } finally {
   await server.stop();

@@ -3,10 +3,11 @@
  * each with its own API client. There is no election and no BGP session. The process replies to each message from its
  * parent with the speakers' histories.
  *
- *     node api-speakers.ts KUBECONFIG FIRST_NODE COUNT START_INTERVAL_MS
+ *     node api-speakers.ts KUBECONFIG FIRST_NODE COUNT SLOWDOWN
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
 import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
 import { createInformer } from "../../../lib/kube/informer.ts";
@@ -36,6 +37,10 @@ const WATCH_STABLE_MS = 2_000;
 const MEMBERSHIP_POLL_MS = 5_000;
 /** The node's kernel replies for no Service address. */
 const KERNEL = { interfaces: [], local: new Map(), localRoutes: [], arpIgnore: new Map() };
+
+const [kubeconfig = "", ...numbers] = process.argv.slice(2);
+const [first = 0, count = 0, slowdown = 1] = numbers.map(Number);
+const nowMs = (): number => Date.now() / slowdown;
 const deps = { clock: systemClock, random: systemRandom, log: silentLogger };
 
 class BenchSpeaker {
@@ -51,7 +56,7 @@ class BenchSpeaker {
   #peers: PeersState;
   #lastFullRelistMs = Number.NEGATIVE_INFINITY;
 
-  constructor(kubeconfig: string, index: number) {
+  constructor(index: number) {
     const [node, instance] = [nodeName(index), instanceId(randomUUID(), randomUUID())];
     const api = this.#observe(createKubeApi({ config: loadKubeConfig(kubeconfig), userAgent: "berth-speaker" }));
     const common = { ...deps, api, namespace: NAMESPACE, node, instance };
@@ -94,12 +99,12 @@ class BenchSpeaker {
     this.history.isInLayer2 = isInLayer2(lease);
     const { watchingMs } = this.history;
     const sinceMs = Math.max(...[...this.#openWatches].map(({ openedMs }) => openedMs));
-    const isStable = this.#openWatches.size === WATCHES && Date.now() - sinceMs >= WATCH_STABLE_MS;
+    const isStable = this.#openWatches.size === WATCHES && nowMs() - sinceMs >= WATCH_STABLE_MS;
     if (isStable && watchingMs.at(-1) !== sinceMs) watchingMs.push(sinceMs);
   }
 
   #onHeartbeatEvent(event: HeartbeatEvent): void {
-    if (event.type === "renewed") this.history.renewedMs.push(Date.now());
+    if (event.type === "renewed") this.history.renewedMs.push(nowMs());
     if (event.type === "pulse-lost") this.history.timeouts += 1;
     if (event.type === "renewed" || event.type === "pulse-lost") this.#checkLeaseWatch(event);
     if (event.type === "api-responded" && event.restored) this.#watches.retryNow();
@@ -129,7 +134,7 @@ class BenchSpeaker {
         return call.apply(api, args);
       };
     const watch: KubeApi["watch"] = (path, query, { onEvent, onEnd }) => {
-      const open = { openedMs: Date.now() };
+      const open = { openedMs: nowMs() };
       this.#openWatches.add(open);
       return api.watch(path, query, {
         onEvent,
@@ -177,13 +182,15 @@ function bgpReportOf(instance: string): string {
   return JSON.stringify({ instance, rank: 0, sessions: [session], announced: [ROUTED_RANGE] });
 }
 
-const [kubeconfig = "", ...numbers] = process.argv.slice(2);
-const [first = 0, count = 0, startIntervalMs = 0] = numbers.map(Number);
+// The default key exchange costs a client 2 ms per connection. Real speakers spend that on their own nodes.
+tls.DEFAULT_ECDH_CURVE = "X25519";
 const speakers: BenchSpeaker[] = [];
 process.on("message", () => process.send?.(speakers.map(({ history }) => history)));
 process.on("disconnect", () => process.exit(0));
 process.send?.([]);
+// One at a time, as in a rolling update.
 for (let index = first; index < first + count; index++) {
-  speakers.push(new BenchSpeaker(kubeconfig, index));
-  await sleep(startIntervalMs);
+  const speaker = new BenchSpeaker(index);
+  speakers.push(speaker);
+  while (speaker.history.renewedMs.length === 0) await sleep(10);
 }

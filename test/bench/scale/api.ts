@@ -10,19 +10,25 @@ export interface ClusterSize {
   readonly nodes: number;
   /** How many of the nodes the layer 2 pool selects. */
   readonly layer2Nodes: number;
+  /**
+   * The clocks of Berth, the kubelets and the benchmark run this many times slower than real time, for a cluster that
+   * would saturate the machine. That is like running on a CPU that is this many times faster.
+   */
+  readonly slowdown: number;
 }
 
-const DEFAULT_SIZES = "100:32,300:32,1000:32,100:100";
+const DEFAULT_SIZES = "100:32,300:32:2,1000:32:4,100:100:2";
 /** With fewer selected nodes, the controller adds another speaker to the layer 2 group. */
 const LAYER2_NODES_MIN = 3;
 const NODES_MAX = 5_000;
 
 export function parseSizes(text: string): readonly ClusterSize[] {
   return text.split(",").map((item) => {
-    const [, nodes = 0, layer2Nodes = 0] = (/^(\d+):(\d+)$/.exec(item) ?? []).map(Number);
-    if (LAYER2_NODES_MIN <= layer2Nodes && layer2Nodes <= nodes && nodes <= NODES_MAX) return { nodes, layer2Nodes };
+    const match = /^(\d+):(\d+)(?::([1-9]))?$/.exec(item);
+    const size = { nodes: Number(match?.[1]), layer2Nodes: Number(match?.[2]), slowdown: Number(match?.[3] ?? 1) };
+    if (LAYER2_NODES_MIN <= size.layer2Nodes && size.layer2Nodes <= size.nodes && size.nodes <= NODES_MAX) return size;
     throw new Error(
-      `invalid BERTH_BENCH_NODES "${text}". Expected a list of NODES:LAYER2_NODES such as ${DEFAULT_SIZES}, with ${LAYER2_NODES_MIN} <= LAYER2_NODES <= NODES <= ${NODES_MAX}`,
+      `invalid BERTH_BENCH_NODES "${text}". Expected a list of NODES:LAYER2_NODES[:SLOWDOWN] such as ${DEFAULT_SIZES}, with ${LAYER2_NODES_MIN} <= LAYER2_NODES <= NODES <= ${NODES_MAX} and a SLOWDOWN from 1 to 9`,
     );
   });
 }
