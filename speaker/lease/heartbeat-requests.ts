@@ -146,6 +146,9 @@ function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: Leas
   const operations: PatchOperation[] = [
     ...testHolderIdentity(context),
     { op: "add", path: "/spec/renewTime", value: microTime(context.wallMs) },
+    // managedFields would be a third of every response and watch event. This value clears them (Kubernetes
+    // documentation, "Server-Side Apply", "Clearing managedFields").
+    { op: "add", path: "/metadata/managedFields", value: [{}] },
   ];
   if (nodeInfo !== undefined || leaving) operations.push(...ensureAnnotationsMap(from));
   if (nodeInfo !== undefined) {

@@ -97,6 +97,11 @@ describe("the API server", () => {
     expect(lastUid).toBe(await berth.kubectl("get", "prioritylevelconfiguration", level, "-ojsonpath={.metadata.uid}"));
   });
 
+  test("keeps no managedFields in a speaker's Lease", async () => {
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-speaker-n1`;
+    expect(await api.get(path)).not.toHaveProperty("metadata.managedFields");
+  });
+
   test("kubectl prints the validation error", async () => {
     const wrong = poolCases.find(({ refusal }) => refusal !== undefined);
     const output = await lab.kubectl(["create", "-f", "-"], { input: JSON.stringify(wrong?.object) });
