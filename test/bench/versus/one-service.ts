@@ -62,8 +62,12 @@ export function measureCable(fixture: VersusFixture): Promise<Figures> {
       // The random part keeps the failure from always hitting the same phase of a product's probe interval.
       await sleep(RECOVERY_MS + Math.random() * 1_000);
       const node = await announcingNode(fixture, address);
+      // A MetalLB speaker that returns takes its address back without a gratuitous ARP, so the client must ask again.
+      await lab.exec("c1", ["ip", "neighbour", "flush", "to", address]);
       const client = lab.connect("c1", target(address));
       await client.untilOk(10);
+      const serving = client.results.findLast(({ ok }) => ok)?.node;
+      if (serving !== node) throw new Error(`${node} announces ${address}, but ${serving} serves the client`);
       await lab.pullCable(node);
       await client.untilOk(20, 60_000);
       samples.push((await client.finish()).longestGapMs);
