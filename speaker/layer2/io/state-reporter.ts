@@ -4,6 +4,7 @@
  * - isolated interfaces, on which no other host replies;
  * - broken paths: a peer has wrongly declared this node dead, and does not reply to this node's probes.
  */
+import { addToCount } from "../../../lib/collections/counts.ts";
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { AddressState } from "../election/state.ts";
@@ -31,10 +32,12 @@ export class StateReporter {
    */
   #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
-  /** All addresses at the last update; undefined before the first. */
-  #addresses: SpeakerState["addresses"] | undefined;
-  /** Those of them that this node announces, by name. */
-  readonly #announced = new Map<string, AddressState>();
+  /** The addresses at the last update. */
+  #addresses: SpeakerState["addresses"] = new Map();
+  /** The number of those that this node announces, and of the announced ones that a foreign host also uses. */
+  readonly #counts = { held: 0, contested: 0 };
+  /** The number of announced addresses, by the epoch of their holder record. The epoch rises with every write. */
+  readonly #countByEpoch = new Map<number, number>();
 
   constructor(log: Logger) {
     this.#log = log;
@@ -52,23 +55,21 @@ export class StateReporter {
   }
 
   #reportAddresses(addresses: SpeakerState["addresses"]): void {
-    let hasChanged = this.#addresses === undefined;
-    for (const name of changedKeys(this.#addresses ?? new Map(), addresses)) {
-      const address = addresses.get(name);
-      if (this.#announced.delete(name) || address?.announcing !== undefined) hasChanged = true;
-      if (address?.announcing !== undefined) this.#announced.set(name, address);
+    for (const name of changedKeys(this.#addresses, addresses)) {
+      this.#count(this.#addresses.get(name), -1);
+      this.#count(addresses.get(name), 1);
     }
     this.#addresses = addresses;
-    if (!hasChanged) return;
-    const announced = [...this.#announced.values()];
-    addressesHeld.set({}, announced.length);
-    // A foreign host is a host outside the cluster that also uses the address.
-    addressesContested.set({}, announced.filter((address) => address.foreignHost !== undefined).length);
-    // `record` is `VirtualIP.status.holder`, which names the announcing node. Its epoch rises with every write.
-    highestEpoch.set(
-      {},
-      announced.reduce((highest, address) => Math.max(highest, address.record?.epoch ?? 0), 0),
-    );
+    addressesHeld.set({}, this.#counts.held);
+    addressesContested.set({}, this.#counts.contested);
+    highestEpoch.set({}, Math.max(0, ...this.#countByEpoch.keys()));
+  }
+
+  #count(address: AddressState | undefined, change: 1 | -1): void {
+    if (address?.announcing === undefined) return;
+    this.#counts.held += change;
+    if (address.foreignHost !== undefined) this.#counts.contested += change;
+    addToCount(this.#countByEpoch, address.record?.epoch ?? 0, change);
   }
 
   #reportIsolation(interfaces: readonly string[]): void {

@@ -6,6 +6,7 @@
  * The same changes affect the scan, which probes the addresses that the controller will allocate next (`scan.next`) to
  * find hosts that already use them.
  */
+import { addToCount } from "../../../lib/collections/counts.ts";
 import { withChanges } from "../../../lib/collections/sharded-map.ts";
 import type { ClusterSnapshot, Placement } from "../candidates/placement.ts";
 import { Placer } from "../candidates/placer.ts";
@@ -77,11 +78,7 @@ export function clusterSnapshot(state: SpeakerState): ClusterSnapshot {
 const CACHED_RESULTS_PER_ADDRESS = 2;
 
 function countUsage(usage: Map<string, number>, placement: Placement | undefined, change: 1 | -1): void {
-  for (const { interface: name } of placement?.eligibility.usable ?? []) {
-    const count = (usage.get(name) ?? 0) + change;
-    if (count === 0) usage.delete(name);
-    else usage.set(name, count);
-  }
+  for (const usable of placement?.eligibility.usable ?? []) addToCount(usage, usable.interface, change);
 }
 
 function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: boolean, now: number): ScanState {

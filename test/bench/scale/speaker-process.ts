@@ -43,7 +43,7 @@ async function measureEvents(shape: Shape): Promise<void> {
     "not-ready": (index) => cluster.node(peer(index >> 1), { ready: index % 2 === 1 }),
   };
   for (const [name, input] of Object.entries(rare))
-    print({ name, unit: "ms", samples: await repeat(2 * runs(5), (at) => cluster.step([input(at)], 300)) });
+    print({ name, unit: "ms", samples: await repeat(2 * runs(3), (at) => cluster.step([input(at)], 300)) });
   await measureDeaths(cluster, shape);
 }
 

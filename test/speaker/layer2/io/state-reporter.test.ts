@@ -1,13 +1,15 @@
 /** Speaker states that are reported to the operator, once when they begin and once when they end. */
+
 import { expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
-import { initialAddressState } from "../../../../speaker/layer2/election/state.ts";
+import { type AddressState, initialAddressState } from "../../../../speaker/layer2/election/state.ts";
 import { failoverDurationMs, StateReporter } from "../../../../speaker/layer2/io/state-reporter.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { BrokenPath } from "../../../../speaker/layer2/peers/broken-paths.ts";
 import { onVerdict } from "../../../../speaker/layer2/peers/verdicts.ts";
 import { vipOf } from "../../../controller/objects.ts";
+import { record } from "../node/startup-inputs.ts";
 
 const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };
 
@@ -34,6 +36,24 @@ test("reports broken paths by peer and interface, and counts them", async () => 
     "warn n3 eth1: Path to peer is broken: it reports this node as down, and this node receives nothing from it",
     "info n2 eth0: Path to peer is no longer broken: the peer is reachable or gone",
   ]);
+});
+
+test("the gauges follow addresses that are announced, rewritten and deleted", async () => {
+  const announcing = { interface: "eth0", mac: "02:00:00:00:00:01", generation: 1, sinceMs: 0, lastResort: 0 } as const;
+  const held = (epoch: number) => ({ ...initialAddressState(record("n1", epoch), 0), announcing });
+  const reporter = new StateReporter(silentLogger);
+  const gaugesFor = async (addresses: Record<string, AddressState>) => {
+    reporter.update({ ...initialSpeakerState("n1", "i-n1", 0), addresses: new Map(Object.entries(addresses)) });
+    const text = await renderMetrics();
+    return [/^berth_speaker_addresses_held (\d+)$/m, /^berth_speaker_epoch_max (\d+)$/m].map((line) =>
+      Number(line.exec(text)?.[1]),
+    );
+  };
+  const first = held(2);
+  expect(await gaugesFor({ first, second: held(5) })).toEqual([2, 5]);
+  expect(await gaugesFor({ first, second: held(6) })).toEqual([2, 6]);
+  expect(await gaugesFor({ first, second: { ...held(7), announcing: undefined } })).toEqual([1, 2]);
+  expect(await gaugesFor({})).toEqual([0, 0]);
 });
 
 test("counts addresses in conflict with a foreign host while this node holds them", async () => {
