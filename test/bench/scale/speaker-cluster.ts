@@ -117,7 +117,9 @@ export class Cluster {
     return longestMs;
   }
 
-  /** Delivers the Nodes and Leases, then `addresses` VirtualIPs, and starts the elections. Returns the last two's time. */
+  /**
+   * Delivers the Nodes and Leases, then `addresses` VirtualIPs, and starts the elections. Returns the last two's time.
+   */
   async start(addresses: number): Promise<number> {
     await this.step([
       worker({ type: "links", links: [link(OWN_NODE, true)] }),

@@ -23,8 +23,6 @@ async function measureEvents(shape: Shape): Promise<void> {
   const cluster = new Cluster(shape);
   print({ name: "start", unit: "ms", samples: [await cluster.start(shape.addresses)] });
   await cluster.wait(3_000);
-  globalThis.gc?.();
-  print({ name: "heap", unit: "MiB", samples: [process.memoryUsage().heapUsed / 2 ** 20] });
   const peer = (index: number): string => `n${2 + (index % (shape.speakers - 1))}`;
   const frequent: Record<string, (index: number) => SpeakerInput> = {
     renewal: (index) => cluster.lease(peer(index)),
@@ -44,6 +42,9 @@ async function measureEvents(shape: Shape): Promise<void> {
   };
   for (const [name, input] of Object.entries(rare))
     print({ name, unit: "ms", samples: await repeat(2 * runs(3), (at) => cluster.step([input(at)], 300)) });
+  // Measured after the changes, so that it includes anything that they leak.
+  globalThis.gc?.();
+  print({ name: "heap", unit: "MiB", samples: [process.memoryUsage().heapUsed / 2 ** 20] });
   await measureDeaths(cluster, shape);
 }
 
@@ -72,7 +73,9 @@ async function measureDeaths(cluster: Cluster, shape: Shape): Promise<void> {
   print({ name: "lease-expiry", unit: "ms", samples: expiries });
 }
 
-/** The total time to start with all addresses, and to create and then delete them one at a time, 500 events a second. */
+/**
+ * The total time to start with all addresses, and to create and then delete them one at a time, 500 events a second.
+ */
 async function totalsMs(shape: Shape): Promise<Record<"start" | "create" | "delete", number>> {
   const start = await new Cluster(shape).start(shape.addresses);
   const cluster = new Cluster(shape);
