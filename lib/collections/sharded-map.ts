@@ -61,7 +61,9 @@ function shardIndex(key: string): number {
   return (hash >>> 0) % SHARD_COUNT;
 }
 
-/** Returns a map with the changes applied, or `map` itself if they change nothing. An undefined value deletes its key. */
+/**
+ * Returns a map with the changes applied, or `map` itself if they change nothing. An undefined value deletes its key.
+ */
 export function withChanges<V>(
   map: ReadonlyMap<string, V>,
   changes: Iterable<readonly [string, V | undefined]>,

@@ -1,6 +1,7 @@
 /**
  * The placement of an address says which nodes may hold (announce) it, whether this node may, and on which interfaces.
- * placer.ts computes it from a snapshot of the API objects and the kernel's state. A speaker is Berth's agent on a node.
+ * placer.ts computes it from a snapshot of the API objects and the kernel's state. A speaker is Berth's agent on a
+ * node.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";

@@ -46,7 +46,9 @@ interface Group {
   readonly reporters: ReadonlySet<string>;
   readonly arpProxy: ArpProxy | undefined;
   readonly ownInterfaces: OwnInterfaces;
-  /** For the addresses with externalTrafficPolicy Cluster, by whether they have endpoints and which kernels own them. */
+  /**
+   * For the addresses with externalTrafficPolicy Cluster, by whether they have endpoints and which kernels own them.
+   */
   readonly shared: Map<string, SharedPlacement>;
 }
 
@@ -87,7 +89,8 @@ export class Placer {
   /**
    * Returns undefined if the address is invalid. No node announces such an address.
    * @param byService the endpoints by `namespace/name` of the Service
-   * @param previous an earlier placement of the address. Parsing an IPv6 address again would take longer than placing it.
+   * @param previous an earlier placement of the address. Parsing an IPv6 address again would take longer than placing
+   * it.
    */
   place(vip: VirtualIP, byService: ReadonlyMap<string, ServiceEndpoints>, previous?: Placement): Placement | undefined {
     const parsed = previous === undefined ? parseIp(vip.address) : ok(previous.ip);

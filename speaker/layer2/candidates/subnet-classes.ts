@@ -3,8 +3,8 @@ import type { NodeInterface } from "./interfaces.ts";
 
 /**
  * Returns a function that numbers the intervals between the boundaries of all these interfaces' subnets. Two addresses
- * of one IP family with the same number are in exactly the same subnets. A lookup is a binary search, because every node
- * may have a subnet of its own for its pods.
+ * of one IP family with the same number are in exactly the same subnets. A lookup is a binary search, because every
+ * node may have a subnet of its own for its pods.
  */
 export function subnetClassifier(interfaces: readonly NodeInterface[]): (ip: Ip) => number {
   const distinct = { 4: new Set<bigint>(), 6: new Set<bigint>() };

@@ -1,7 +1,8 @@
 /**
  * Queries on the candidates for an address: the nodes that may announce it, ordered best first. A node's rank is its
  * position in that order, and the holder is the node that announces the address now. `context.placement` has the
- * candidates and the local interfaces that can announce the address. `context.view` is this node's state, shared by all addresses.
+ * candidates and the local interfaces that can announce the address. `context.view` is this node's state, shared by all
+ * addresses.
  *
  * A candidate can be passed over for two reasons. It is "skipped" for a while after a planned move (hand-over) to or
  * from it went wrong. It is "unresponsive" if this node's failure detector has probed it and declared it failed. Such a

@@ -82,8 +82,8 @@ export function applyFramesFirst(
 
 /**
  * Whether a step without an input is certain to do nothing, because another node holds the address, nothing is wrong
- * with that node, and this node has no operation in progress. That is true for nearly all addresses when something about
- * one node changes, so the caller skips their elections. The caller must still run a step whose timer is due.
+ * with that node, and this node has no operation in progress. That is true for nearly all addresses when something
+ * about one node changes, so the caller skips their elections. The caller must still run a step whose timer is due.
  */
 export function isIdleStandby(state: AddressState, view: SpeakerView, placement: Placement): boolean {
   const holder = state.record?.node ?? "";

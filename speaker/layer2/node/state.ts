@@ -137,8 +137,8 @@ export interface SpeakerState {
   /** By local interface, the number of placements in which it is usable. */
   readonly interfaceUsage: ReadonlyMap<string, number>;
   /**
-   * The names of the VirtualIPs that are being handed over, whose take-over is not recorded yet, or whose election waits
-   * for the worker to confirm a table. May include some for which that has just ended.
+   * The names of the VirtualIPs that are being handed over, whose take-over is not recorded yet, or whose election
+   * waits for the worker to confirm a table. May include some for which that has just ended.
    */
   readonly inTransition: ReadonlySet<string>;
   /** By VirtualIP name, when its election must next run. Has no entry for an election without a timer. */
