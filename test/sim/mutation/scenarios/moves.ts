@@ -125,7 +125,7 @@ export const labelComesAndGoes: MutationScenario = (mutation) => {
 
 /** Two nodes start before either sees the other's announcement, and the API server takes seconds to decide. */
 export const bothStartAnnouncing: MutationScenario = (mutation) => {
-  return [3, 4].flatMap((seed) => {
+  return [1, 8].flatMap((seed) => {
     const cluster = clusterWithOneHolder({ mutation, seed, addresses: 200 });
     cluster.api.slowMs = 2_000;
     injectFault(cluster, "power", "n1", FOR_LONG_MS);

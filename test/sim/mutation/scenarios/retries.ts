@@ -123,7 +123,7 @@ export const staleWriteRejected: MutationScenario = (mutation) => {
 
 /** A fifth of all frames are lost each way, and every node receives every alarm (broadcast probe). */
 export const manyAlarms: MutationScenario = (mutation) => {
-  const { cluster } = settledCluster({ mutation, nodes: 12, addresses: 60, hosts: false });
+  const { cluster } = settledCluster({ mutation, seed: 4, nodes: 12, addresses: 60, hosts: false });
   const { network } = cluster;
   const probeCounts = new Map<string, number>();
   const ask = network.sendDetectorProbe.bind(network);
