@@ -28,6 +28,11 @@ import { ignoreNotFound, patchStatus } from "./writes.ts";
 
 /** Per object. */
 const MIN_WRITE_INTERVAL_MS = 1_000;
+/**
+ * Every speaker receives a BGPPeer's status, which lists the connected nodes. In a large cluster, the writes are spaced
+ * out to keep this traffic near 2 MB/s.
+ */
+const PEER_STATUS_BYTES_PER_MS = 2_000;
 /** One new route changes the reports of all nodes, and one scan handles them together. */
 const MIN_SCAN_INTERVAL_MS = 200;
 
@@ -137,7 +142,8 @@ export class BgpReconciler {
     const plan = planPeerStatus(peer, reports.speakers(), nowText);
     if (plan === undefined) return DONE;
     const { meta } = peer;
-    const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status);
+    const intervalMs = (JSON.stringify(plan.status).length * reports.speakers().length) / PEER_STATUS_BYTES_PER_MS;
+    const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
     if (outcome.type === "done" && plan.warning !== undefined) {
       const message = plan.warning;
       warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, reason: "SessionDown", action: "Announce", message });
@@ -191,9 +197,16 @@ export class BgpReconciler {
     return Number.isFinite(afterMs) ? { type: "requeue", afterMs } : DONE;
   }
 
-  async #writeStatus(key: string, plural: string, meta: ObjectMeta, status: JsonObject): Promise<Outcome> {
+  async #writeStatus(
+    key: string,
+    plural: string,
+    meta: ObjectMeta,
+    status: JsonObject,
+    intervalMs = 0,
+  ): Promise<Outcome> {
     const now = this.#deps.clock.monotonicMs();
-    const waitMs = (this.#lastWriteMs.get(key) ?? Number.NEGATIVE_INFINITY) + MIN_WRITE_INTERVAL_MS - now;
+    const lastWriteMs = this.#lastWriteMs.get(key) ?? Number.NEGATIVE_INFINITY;
+    const waitMs = lastWriteMs + Math.max(intervalMs, MIN_WRITE_INTERVAL_MS) - now;
     if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
     await patchStatus(this.#deps.api, plural, meta, status);
     this.#lastWriteMs.set(key, now);

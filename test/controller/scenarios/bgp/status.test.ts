@@ -64,6 +64,17 @@ describe("a BGPPeer", () => {
     await cluster.settle(700);
     expect(cluster.connected()).toEqual(["n1=3", "n2=0"]);
   });
+
+  test("is written less often when hundreds of speakers receive it", async () => {
+    const cluster = await announcingCluster();
+    cluster.report("n1", { rank: 1 });
+    await cluster.settle(100);
+    for (let node = 0; node < 600; node++) cluster.report(`m${node}`);
+    await cluster.settle(3_000);
+    expect(cluster.connected()).toHaveLength(2);
+    await cluster.settle(2_000);
+    expect(cluster.connected()).toHaveLength(602);
+  });
 });
 
 describe("a report", () => {
