@@ -3,8 +3,8 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the BGP figures have their own. A soak test lasts as long as its
- * name says, so it runs only when it is named exactly.
+ * which is started and stopped for them, except that the BGP and `versus/` figures have their own. A soak test lasts as
+ * long as its name says, so it runs only when it is named exactly.
  */
 import { Berth } from "../e2e/berth.ts";
 import { startLab } from "../lab/lab.ts";
