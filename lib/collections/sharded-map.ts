@@ -5,8 +5,9 @@
  * Callers must not rely on the iteration order, which is the order of insertion only while the map is small.
  */
 
-/** Also the size up to which a map is not split. */
 const SHARD_COUNT = 128;
+/** Up to this size a map is not split. Copying it takes little time, and lookups in a plain Map are much faster. */
+const MAX_UNSPLIT_SIZE = 1_000;
 
 type Shards<V> = readonly ReadonlyMap<string, V>[];
 
@@ -92,7 +93,7 @@ export function withChanges<V>(
 }
 
 function splitIfLarge<V>(map: ReadonlyMap<string, V>): ReadonlyMap<string, V> {
-  if (map.size <= SHARD_COUNT) return map;
+  if (map.size <= MAX_UNSPLIT_SIZE) return map;
   const shards = Array.from({ length: SHARD_COUNT }, () => new Map<string, V>());
   for (const [key, value] of map) shards[shardIndex(key)]?.set(key, value);
   return new ShardedMap(shards, map.size);

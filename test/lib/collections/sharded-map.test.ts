@@ -7,8 +7,8 @@ test("matches a Map under random changes, reports the changed keys, and leaves e
   const below = (limit: number): number => Math.floor(random() * limit);
   let map: ReadonlyMap<string, number> = new Map();
   let expected = new Map<string, number>();
-  for (let round = 0; round < 150; round++) {
-    const changes = Array.from({ length: below(20) }, () => [`key-${below(400)}`, below(4) || undefined] as const);
+  for (let round = 0; round < 40; round++) {
+    const changes = Array.from({ length: below(300) }, () => [`key-${below(2_500)}`, below(4) || undefined] as const);
     const [before, expectedBefore] = [map, expected];
     map = withChanges(before, changes);
     expected = new Map(expectedBefore);
@@ -35,7 +35,7 @@ test("matches a Map under random changes, reports the changed keys, and leaves e
   ]);
 });
 
-test.each([1, 1_000])("returns the same map of %d entries if the changes change nothing", (size) => {
+test.each([1, 2_000])("returns the same map of %d entries if the changes change nothing", (size) => {
   const map = withChanges(
     new Map<string, number>(),
     Array.from({ length: size }, (_, index) => [`key-${index}`, index]),
