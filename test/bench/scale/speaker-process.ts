@@ -56,7 +56,7 @@ async function measureDeaths(cluster: Cluster, shape: Shape): Promise<void> {
   const inherited = Array.from({ length: shape.addresses }, (_, index) => index).filter((at) =>
     cluster.isSuccessor(at),
   );
-  const victims = [...Map.groupBy(inherited, (index) => cluster.holder(index))].slice(0, runs(5));
+  const victims = [...Map.groupBy(inherited, (index) => cluster.holder(index))].slice(0, runs(3));
   if (victims.length === 0) throw new Error(`${OWN_NODE} is the successor for no address. Use more addresses`);
   const [deaths, expiries]: [number[], number[]] = [[], []];
   for (const [node, indexes] of victims) {

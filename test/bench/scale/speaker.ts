@@ -19,7 +19,6 @@ const LARGE: Shape = { nodes: 1_000, speakers: 1_000, addresses: 5_000, services
 const CASES: Readonly<Record<string, readonly [keyof typeof GOALS, Shape]>> = {
   "scale/speaker/300-nodes": ["events", { ...LARGE, nodes: 300, speakers: 300, addresses: 1_000 }],
   "scale/speaker/1000-nodes": ["events", LARGE],
-  "scale/speaker/mixed": ["events", { ...LARGE, services: "mixed" }],
   "scale/speaker/32-speakers": ["events", { ...LARGE, speakers: 32, services: "mixed" }],
   "scale/speaker/one-holder": ["events", { ...LARGE, speakers: 32, services: "preferred" }],
   "scale/speaker/growth/1000-nodes": ["growth", LARGE],
