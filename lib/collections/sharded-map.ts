@@ -7,7 +7,7 @@
 
 const SHARD_COUNT = 128;
 /** Up to this size a map is not split. Copying it takes little time, and lookups in a plain Map are much faster. */
-const MAX_UNSPLIT_SIZE = 1_000;
+const MAX_UNSPLIT_SIZE = 512;
 
 type Shards<V> = readonly ReadonlyMap<string, V>[];
 
