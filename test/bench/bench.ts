@@ -17,7 +17,7 @@ import { type Figure, formatFigure, namesFor } from "./figures.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
-import { API_SCALE, measureApiScale } from "./scale/api.ts";
+import { apiScaleNames, measureApiScale } from "./scale/api.ts";
 import { bgpScaleNames, measureBgpScale } from "./scale/bgp.ts";
 import { measureSpeakerScale, speakerScaleNames } from "./scale/speaker.ts";
 import { soakFigure } from "./soak/soak.ts";
@@ -41,7 +41,7 @@ const allNames: readonly string[] = [
   ...speakerScaleNames,
   ...responderNames,
   ...burstNames,
-  API_SCALE,
+  ...apiScaleNames,
   ...figures.map(({ name }) => name),
   ...bgpNames,
   ...versusNames,
@@ -63,7 +63,7 @@ async function main(only: string): Promise<void> {
   const bursts = burstNames.filter((name) => chosen.has(name));
   if (responder.length > 0) await measureResponder(new Set(responder));
   if (bursts.length > 0) await measureBurst(new Set(bursts));
-  if (chosen.has(API_SCALE)) await measureApiScale();
+  await measureApiScale(chosen);
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureBgp(chosen);

@@ -1,10 +1,13 @@
 /**
  * `scale/api`: the load that the speakers of a large cluster put on a real API server, at rest and across the server's
- * restart. BERTH_BENCH_NODES selects the clusters.
+ * restart. `scale/api-1000` is the largest cluster, which takes as long as the others together. BERTH_BENCH_NODES
+ * selects other clusters.
  */
 import { runInNamespace } from "../burst/measure.ts";
 
 export const API_SCALE = "scale/api";
+const SIZES_BY_NAME = { [API_SCALE]: "100:32,300:32:2,100:100:2", [`${API_SCALE}-1000`]: "1000:32:4" };
+export const apiScaleNames: readonly string[] = Object.keys(SIZES_BY_NAME);
 
 export interface ClusterSize {
   readonly nodes: number;
@@ -17,7 +20,6 @@ export interface ClusterSize {
   readonly slowdown: number;
 }
 
-const DEFAULT_SIZES = "100:32,300:32:2,1000:32:4,100:100:2";
 /** With fewer selected nodes, the controller adds another speaker to the layer 2 group. */
 const LAYER2_NODES_MIN = 3;
 const NODES_MAX = 5_000;
@@ -28,13 +30,15 @@ export function parseSizes(text: string): readonly ClusterSize[] {
     const size = { nodes: Number(match?.[1]), layer2Nodes: Number(match?.[2]), slowdown: Number(match?.[3] ?? 1) };
     if (LAYER2_NODES_MIN <= size.layer2Nodes && size.layer2Nodes <= size.nodes && size.nodes <= NODES_MAX) return size;
     throw new Error(
-      `invalid BERTH_BENCH_NODES "${text}". Expected a list of NODES:LAYER2_NODES[:SLOWDOWN] such as ${DEFAULT_SIZES}, with ${LAYER2_NODES_MIN} <= LAYER2_NODES <= NODES <= ${NODES_MAX} and a SLOWDOWN from 1 to 9`,
+      `invalid BERTH_BENCH_NODES "${text}". Expected a list of NODES:LAYER2_NODES[:SLOWDOWN] such as 100:32,300:32:2, with ${LAYER2_NODES_MIN} <= LAYER2_NODES <= NODES <= ${NODES_MAX} and a SLOWDOWN from 1 to 9`,
     );
   });
 }
 
 /** Prints two figures for each cluster. */
-export async function measureApiScale(): Promise<void> {
-  for (const size of parseSizes(process.env["BERTH_BENCH_NODES"] ?? DEFAULT_SIZES))
+export async function measureApiScale(chosen: ReadonlySet<string>): Promise<void> {
+  const defaults = Object.entries(SIZES_BY_NAME).flatMap(([name, sizes]) => (chosen.has(name) ? sizes : []));
+  if (defaults.length === 0) return;
+  for (const size of parseSizes(process.env["BERTH_BENCH_NODES"] ?? defaults.join()))
     await runInNamespace(new URL("api-inside.ts", import.meta.url), [JSON.stringify(size)]);
 }
