@@ -24,9 +24,14 @@ const leaseCalls = counter("berth_lease_calls_total", "API requests for this nod
 const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
 /**
+ * When a Lease request gets no response, the other API connections may be dead too, and are closed. But if the server
+ * is merely overloaded, as after its restart, doing that every time would abort the lists again and again.
+ */
+const CLOSE_INTERVAL_MS = 30_000;
+
+/**
  * The state machine's outputs that are passed on to the speaker: all except API requests, which this file sends itself.
- * `pulse-lost` means that the API server did not respond. By the time it is reported, the API connections are already
- * closed.
+ * `pulse-lost` means that the API server did not respond.
  */
 export type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
 
@@ -80,6 +85,7 @@ class HeartbeatLoop implements Heartbeat {
   readonly #inbox = new SerialQueue<HeartbeatInput>((input) => this.#handle(input));
   #state: HeartbeatState;
   #nodeInfo: SpeakerNodeInfo | undefined;
+  #closedMs = Number.NEGATIVE_INFINITY;
   #bgpReport: string | undefined;
   #isInLayer2: boolean | undefined;
 
@@ -136,8 +142,11 @@ class HeartbeatLoop implements Heartbeat {
   }
 
   #emit(event: HeartbeatEvent): void {
-    const { log, api } = this.#options;
-    if (event.type === "pulse-lost") api.closeConnections();
+    const { log, api, clock } = this.#options;
+    if (event.type === "pulse-lost" && clock.monotonicMs() >= this.#closedMs + CLOSE_INTERVAL_MS) {
+      this.#closedMs = clock.monotonicMs();
+      api.closeConnections();
+    }
     if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "Node Lease state changed");
     this.#options.onEvent(event);
   }

@@ -79,6 +79,17 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, news]).toEqual([1, ["pulse-lost", "api-responded"]]);
   });
 
+  test("closes the connections only every 30 s while the server stays slow", async () => {
+    setUp();
+    const closings: number[] = [];
+    for (let request = 0; request < 22; request++) {
+      await api.last.refuse(new KubeError("api-timeout", "slow"));
+      closings.push(api.closings);
+      await time.advance(1_500);
+    }
+    expect(closings).toEqual([...Array(20).fill(1), 2, 2]);
+  });
+
   test("passes watch events, shutdown and release to the state machine", async () => {
     const { heartbeat, news } = setUp();
     await api.last.refuse(notFound());
