@@ -52,8 +52,7 @@ export const SEGMENTS_ANNOTATION = "berth.dev/segments";
 /**
  * A JSON object that says for each interface whether other hosts reply to the speaker's probes on it. Nothing is known
  * about an unlisted interface. Older speakers neither write nor remove the annotation, so it goes stale after a
- * downgrade. A change is costly: every node recomputes which nodes should announce each address, which takes 80 ms for
- * 500 addresses and 300 nodes.
+ * downgrade. A change is costly: every node recomputes which nodes should announce each address.
  */
 export const CONNECTIVITY_ANNOTATION = "berth.dev/hearing";
 /** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
