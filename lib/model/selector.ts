@@ -47,6 +47,11 @@ export function matchesSelector(selector: LabelSelector | undefined, labels: Lab
   );
 }
 
+/** The keys of the labels on which the selector's result depends. */
+export function selectorLabelKeys(selector: LabelSelector | undefined): readonly string[] {
+  return selector ? [...Object.keys(selector.matchLabels), ...selector.matchExpressions.map(({ key }) => key)] : [];
+}
+
 /** As in Kubernetes, NotIn also matches objects that lack the label. */
 function matchesExpression(expression: Expression, labels: Labels): boolean {
   const value = Object.hasOwn(labels, expression.key) ? labels[expression.key] : undefined;

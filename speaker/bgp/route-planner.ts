@@ -3,6 +3,7 @@
  * identity unless one of their routes has changed. Mutated in place.
  */
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
+import { selectorLabelKeys } from "../../lib/model/selector.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../eligibility/endpoints.ts";
@@ -47,10 +48,8 @@ export class RoutePlanner {
     this.#stale.add(name);
     for (const service of vip.services.map(serviceKey))
       this.#namesByService.set(service, [...this.#namesOf(service), name]);
-    for (const { nodeSelector } of vip.bgp.routes ?? []) {
-      for (const key of Object.keys(nodeSelector?.matchLabels ?? {})) this.#selectedLabels.add(key);
-      for (const { key } of nodeSelector?.matchExpressions ?? []) this.#selectedLabels.add(key);
-    }
+    for (const { nodeSelector } of vip.bgp.routes ?? [])
+      for (const key of selectorLabelKeys(nodeSelector)) this.#selectedLabels.add(key);
     return true;
   }
 

@@ -78,7 +78,7 @@ export class Placer {
     this.#subnetClassOf = subnetClassifier(this.#nodes.flatMap(({ speaker }) => speaker?.interfaces ?? []));
     for (const node of this.#nodes)
       for (const address of node.speaker?.kernelOwnedAddresses ?? [])
-        getOrCreate(this.#kernelOwners, address, () => []).push(node);
+        this.#kernelOwners.getOrInsertComputed(address, () => []).push(node);
   }
 
   /** The number of cached results. The caller bounds it by replacing the Placer. */
@@ -99,7 +99,7 @@ export class Placer {
     const { address, l2 } = vip;
     const info: AddressInfo = { address, ip, l2, endpoints: addressEndpoints(vip, ip.family, byService) };
     const groupKey = `${ip.family} ${this.#subnetClassOf(ip)} ${JSON.stringify(l2)}`;
-    const group = getOrCreate(this.#groups, groupKey, () => this.#evaluateGroup(info));
+    const group = this.#groups.getOrInsertComputed(groupKey, () => this.#evaluateGroup(info));
     const shared = this.#sharedPlacement(info, group);
     const weightOf = previous?.weightOf ?? rendezvousWeights(address);
     const isReporter = shared.candidates.size === 0 && isFirstByWeight(this.#cluster.node, group.reporters, weightOf);
@@ -123,7 +123,7 @@ export class Placer {
     const { hasServices, hasAny, readyNodes } = info.endpoints;
     const owners = this.#kernelOwners.get(info.address) ?? [];
     if (readyNodes !== undefined) return this.#narrowGroup(info, group, owners);
-    return getOrCreate(group.shared, `${hasServices} ${hasAny} ${owners.map(({ name }) => name).join()}`, () => {
+    return group.shared.getOrInsertComputed(`${hasServices} ${hasAny} ${owners.map(({ name }) => name).join()}`, () => {
       this.#cacheSize += 1;
       const shared = this.#narrowGroup(info, group, owners);
       let excluded: readonly ExcludedNode[] | undefined;
@@ -149,14 +149,6 @@ export class Placer {
       arpProxy: group.arpProxy,
     };
   }
-}
-
-function getOrCreate<V>(map: Map<string, V>, key: string, create: () => V): V {
-  const known = map.get(key);
-  if (known !== undefined) return known;
-  const created = create();
-  map.set(key, created);
-  return created;
 }
 
 /**

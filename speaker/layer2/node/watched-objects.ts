@@ -4,7 +4,7 @@
  */
 
 import { changedKeys, withChanges } from "../../../lib/collections/sharded-map.ts";
-import type { L2Rules } from "../../../lib/model/selector.ts";
+import { type L2Rules, selectorLabelKeys } from "../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
@@ -92,10 +92,8 @@ function filterLabels(
 function labelsUsedBy(objects: readonly { readonly l2: L2Rules }[]): ReadonlySet<string> {
   const keys = new Set<string>();
   for (const { l2 } of objects) {
-    for (const selector of [l2.nodeSelector, ...l2.preferred.map((entry) => entry.selector)]) {
-      for (const key of Object.keys(selector?.matchLabels ?? {})) keys.add(key);
-      for (const { key } of selector?.matchExpressions ?? []) keys.add(key);
-    }
+    for (const selector of [l2.nodeSelector, ...l2.preferred.map((entry) => entry.selector)])
+      for (const key of selectorLabelKeys(selector)) keys.add(key);
   }
   return keys;
 }
