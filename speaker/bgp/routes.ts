@@ -75,8 +75,9 @@ export function createAddressPlanner(
       return { address, routes: [], selectors, dependsOnOtherNodes: false };
     // A node whose last pod is terminating is worse than any node with a ready pod.
     const rank = readyNodes?.has(node.name) === false ? Number.POSITIVE_INFINITY : nodeRank;
-    const routes = betterPeers
-      .getOrInsertComputed(rank, () => withBetterNodes(peers, node.name, rank))
+    const better = betterPeers.get(rank) ?? withBetterNodes(peers, node.name, rank);
+    betterPeers.set(rank, better);
+    const routes = better
       .filter((sameAs) => !sameAs.some((peer) => hasReplacement(peer, bgp, readyNodes)))
       .flat()
       .flatMap(({ meta: { name: peer } }) =>
@@ -102,7 +103,8 @@ export function mergePlans(peers: readonly BGPPeer[], plans: Iterable<AddressPla
     for (const { peer, prefix, attributes } of plan.routes) {
       const toPeer = routes.get(peer);
       toPeer?.set(prefix, mergeAttributes(toPeer.get(prefix) ?? attributes, attributes));
-      if (prefix !== plan.address) aggregates.getOrInsertComputed(prefix, () => new Set()).add(plan.address);
+      if (prefix !== plan.address)
+        aggregates.set(prefix, (aggregates.get(prefix) ?? new Set<string>()).add(plan.address));
     }
   }
   return { routes, aggregates, selectors: selectors.size === 0 ? undefined : [...selectors].sort() };

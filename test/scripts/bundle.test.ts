@@ -1,7 +1,7 @@
 import { expect, test } from "@jest/globals";
 import { build } from "esbuild";
 import { packageNamesOfInputs } from "../../scripts/image/app.ts";
-import { bundleOptions } from "../../scripts/image/bundle.ts";
+import { bundleOptions, cliOptions } from "../../scripts/image/bundle.ts";
 
 const bundled = (entryPoints: Readonly<Record<string, string>>) =>
   build({ ...bundleOptions(entryPoints, "/nowhere", ["koffi", "raw-socket"]), write: false, logLevel: "silent" });
@@ -22,6 +22,11 @@ test("no bundle contains a second HTTP client or an unsupported authentication m
     expect(text).not.toMatch(/^import[ {"]/m);
   }
   // For a machine under load.
+}, 60_000);
+
+test("the plugin does not use the Map methods that Node 22 lacks", async () => {
+  const { outputFiles } = await build({ ...cliOptions("/nowhere/kubectl-berth"), write: false, logLevel: "silent" });
+  expect(outputFiles?.map(({ text }) => text.includes(".getOrInsert"))).toEqual([false]);
 }, 60_000);
 
 test("the build fails if a module that should be excluded is not found", async () => {
