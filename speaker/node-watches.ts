@@ -10,7 +10,13 @@ import type { Json } from "../lib/model/decode.ts";
 import { LAYER2_GROUP_SELECTOR } from "../lib/model/layer2-group.ts";
 import { type NextAddresses, parseNextAddresses, readNextAddressesAnnotation } from "../lib/model/next-addresses.ts";
 import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
-import { LEASE_SELECTOR, parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../lib/model/speaker-lease.ts";
+import {
+  LEASE_SELECTOR,
+  nodeOfLeaseKey,
+  parseSpeakerLease,
+  type SpeakerLease,
+  speakerLeaseName,
+} from "../lib/model/speaker-lease.ts";
 import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
 
 export type NodeWatchEvent =
@@ -150,9 +156,9 @@ export class NodeWatches {
 
   #reportLease(key: string): void {
     const lease = this.#current.leases.get(key);
-    const prefix = `${this.#options.namespace}/${speakerLeaseName("")}`;
+    const node = nodeOfLeaseKey(key);
     if (typeof lease === "string") this.#reportNextAddresses(lease);
-    else if (key.startsWith(prefix)) this.#options.onLease(key.slice(prefix.length), lease);
+    else if (node !== undefined) this.#options.onLease(node, lease);
   }
 
   #reportNextAddresses(annotation: string): void {

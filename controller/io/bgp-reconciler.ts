@@ -7,12 +7,12 @@
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { speakerLeasePath } from "../../lib/kube/path.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
-import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
@@ -102,9 +102,9 @@ export class BgpReconciler {
 
   /** `key` is the Lease's `namespace/name`. */
   onLease(key: string): void {
-    if (this.#reports === undefined) return;
-    const { leases, clock, namespace, enqueue } = this.#deps;
-    const node = key.slice(`${namespace}/${speakerLeaseName("")}`.length);
+    const node = nodeOfLeaseKey(key);
+    if (this.#reports === undefined || node === undefined) return;
+    const { leases, clock, enqueue } = this.#deps;
     if (this.#reports.update(node, leases.get(key), clock.monotonicMs())) enqueue("bgp:scan");
   }
 
@@ -185,7 +185,7 @@ export class BgpReconciler {
   async #expireLeases(reports: BgpReports): Promise<Outcome> {
     const { api, clock, namespace } = this.#deps;
     for (const { node, renewTime } of reports.overdue(clock.monotonicMs())) {
-      const path = apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
+      const path = speakerLeasePath(namespace, node);
       const current = parseLeaseSummary((await ignoreNotFound(api.get(path))) ?? null);
       if (current !== undefined && current.renewTime !== renewTime) reports.postponeExpiry(node, clock.monotonicMs());
       else {

@@ -6,9 +6,8 @@
  * most once every two seconds.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { apiPath, speakerLeasePath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
-import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import {
   evaluateHolder,
   HOLDER_CHECK_MS,
@@ -47,7 +46,7 @@ export function createHolderChecker(api: KubeApi, namespace: string, clock: { mo
   ): Promise<{ status: HolderStatus; reads: LeaseReads | undefined }> {
     const nodeObject = await ignoreNotFound(api.get(apiPath("v1", "nodes", { name: node })));
     if (nodeObject === undefined) return { status: evaluateHolder(false, before), reads: before };
-    const path = apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
+    const path = speakerLeasePath(namespace, node);
     const lease = await ignoreNotFound(api.get(path));
     const version = lease === undefined ? "" : (parseMeta(lease)?.resourceVersion ?? "");
     const reads = recordLeaseRead(before, version, clock.monotonicMs());

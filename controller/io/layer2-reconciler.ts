@@ -5,12 +5,12 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { speakerLeasePath } from "../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import { LEASE_EXPIRY_MS, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -61,7 +61,8 @@ export class Layer2Reconciler {
 
   /** `key` is the Lease's `namespace/name`. */
   onLease(key: string): void {
-    const node = key.slice(`${this.#deps.namespace}/${speakerLeaseName("")}`.length);
+    const node = nodeOfLeaseKey(key);
+    if (node === undefined) return;
     const renewTime = this.#leaseOf(node)?.renewTime;
     if (renewTime === undefined) this.#renewals.delete(node);
     else if (renewTime !== this.#renewals.get(node)?.renewTime)
@@ -105,7 +106,7 @@ export class Layer2Reconciler {
       annotations: { [LAYER2_KEY]: isNeeded ? null : "false" },
       ...(hasStaleLabel ? { labels: { [LAYER2_KEY]: null } } : {}),
     };
-    const path = apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
+    const path = speakerLeasePath(namespace, node);
     await ignoreNotFound(api.patch(path, "merge", { metadata }));
     log.info({ node }, isNeeded ? "Layer 2 pools need the node's speaker" : "No layer 2 pool needs the node's speaker");
   }

@@ -1,3 +1,5 @@
+import { speakerLeaseName } from "../model/speaker-lease.ts";
+
 /** The optional parts of a Kubernetes API path (API concepts, "Resource URIs"). Each is URL-encoded. */
 export interface PathParts {
   /** Left out for cluster-scoped resources and for lists over all namespaces. */
@@ -25,4 +27,8 @@ export function objectKey(namespace: string, name: string): string {
 /** Escapes one segment of a JSON pointer (RFC 6901 section 3), for use in JSON patch paths. */
 export function pointerSegment(text: string): string {
   return text.replaceAll("~", "~0").replaceAll("/", "~1");
+}
+
+export function speakerLeasePath(namespace: string, node: string): string {
+  return apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
 }

@@ -195,6 +195,12 @@ export function speakerLeaseName(node: string): string {
   return `${NAME_PREFIX}${node}`;
 }
 
+/** The node of the speaker whose Lease has this `namespace/name`; undefined for any other Lease. */
+export function nodeOfLeaseKey(key: string): string | undefined {
+  const name = key.slice(key.indexOf("/") + 1);
+  return name.startsWith(NAME_PREFIX) ? name.slice(NAME_PREFIX.length) : undefined;
+}
+
 /** Parses a speaker's Lease. Returns undefined for any other object. Invalid parts of the node info are skipped. */
 export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
   const meta = parseMeta(raw);

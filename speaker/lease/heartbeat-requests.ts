@@ -9,7 +9,7 @@
  * - `previous-instance`, the process that handed the Lease over;
  * - `leaving`, which means that the speaker is shutting down and giving up its addresses.
  */
-import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
+import { apiPath, pointerSegment, speakerLeasePath } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import {
   COMPONENT_LABEL,
@@ -53,7 +53,7 @@ type PatchOperation = { readonly op: "test" | "add" | "remove"; readonly path: s
  */
 export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
   const { namespace, node } = context;
-  const path = apiPath(LEASE_API_VERSION, "leases", { namespace, name: speakerLeaseName(node) });
+  const path = speakerLeasePath(namespace, node);
   const patch = (operations: readonly PatchOperation[]): LeaseRequest => ({ verb: "patch", path, body: operations });
   switch (call.type) {
     case "read":

@@ -5,9 +5,9 @@
  * would need a further permission on Nodes.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { apiPath, speakerLeasePath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
-import { type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -61,7 +61,7 @@ export class LeaseOwner {
     const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node })))?.uid ?? "";
     if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
     const owner = { apiVersion: "v1", kind: "Node", name: node, uid };
-    await api.patch(apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) }), "json", [
+    await api.patch(speakerLeasePath(namespace, node), "json", [
       { op: "test", path: "/metadata/uid", value: leaseUid },
       { op: "add", path: "/metadata/ownerReferences", value: [owner] },
     ]);
