@@ -24,10 +24,10 @@ const leaseCalls = counter("berth_lease_calls_total", "API requests for this nod
 const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
 /**
- * When a Lease request gets no response, the other API connections may be dead too, and are closed. But if the server
- * is merely overloaded, as after its restart, doing that every time would abort the lists again and again.
+ * When a Lease request gets no response, the other API connections may be dead too, and are closed. If another one got
+ * none within this time, the server is probably overloaded, as after its restart. Closing them again would add to that.
  */
-const CLOSE_INTERVAL_MS = 30_000;
+const SAME_OUTAGE_MS = 30_000;
 
 /**
  * The state machine's outputs that are passed on to the speaker: all except API requests, which this file sends itself.
@@ -85,7 +85,7 @@ class HeartbeatLoop implements Heartbeat {
   readonly #inbox = new SerialQueue<HeartbeatInput>((input) => this.#handle(input));
   #state: HeartbeatState;
   #nodeInfo: SpeakerNodeInfo | undefined;
-  #closedMs = Number.NEGATIVE_INFINITY;
+  #lastNoResponseMs = Number.NEGATIVE_INFINITY;
   #bgpReport: string | undefined;
   #isInLayer2: boolean | undefined;
 
@@ -143,9 +143,10 @@ class HeartbeatLoop implements Heartbeat {
 
   #emit(event: HeartbeatEvent): void {
     const { log, api, clock } = this.#options;
-    if (event.type === "pulse-lost" && clock.monotonicMs() >= this.#closedMs + CLOSE_INTERVAL_MS) {
-      this.#closedMs = clock.monotonicMs();
-      api.closeConnections();
+    if (event.type === "pulse-lost") {
+      const isNewOutage = clock.monotonicMs() >= this.#lastNoResponseMs + SAME_OUTAGE_MS;
+      this.#lastNoResponseMs = clock.monotonicMs();
+      if (isNewOutage) api.closeConnections();
     }
     if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "Node Lease state changed");
     this.#options.onEvent(event);

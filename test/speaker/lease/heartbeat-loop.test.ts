@@ -79,15 +79,17 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, news]).toEqual([1, ["pulse-lost", "api-responded"]]);
   });
 
-  test("closes the connections only every 30 s while the server stays slow", async () => {
+  test("closes the connections only once while the server stays slow", async () => {
     setUp();
-    const closings: number[] = [];
-    for (let request = 0; request < 22; request++) {
+    for (let request = 0; request < 40; request++) {
       await api.last.refuse(new KubeError("api-timeout", "slow"));
-      closings.push(api.closings);
       await time.advance(1_500);
     }
-    expect(closings).toEqual([...Array(20).fill(1), 2, 2]);
+    expect(api.closings).toBe(1);
+    await api.last.refuse(new KubeError("api-refused", "no", { status: 403 }));
+    await time.advance(30_000);
+    await api.last.refuse(new KubeError("api-timeout", "slow"));
+    expect(api.closings).toBe(2);
   });
 
   test("passes watch events, shutdown and release to the state machine", async () => {
