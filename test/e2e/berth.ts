@@ -1,6 +1,7 @@
 /** Installs Berth in the lab from the manifest and the image, and observes it through the API, as a user would. */
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { Json } from "../../lib/model/decode.ts";
+import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import { archivePath } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -207,6 +208,16 @@ export class Berth {
   async speakerLease(node: string): Promise<SpeakerLease | undefined> {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/${speakerLeaseName(node)}`;
     return parseSpeakerLease(await this.lab.get<Json>(path));
+  }
+
+  async untilLayer2GroupIs(...expected: readonly string[]): Promise<void> {
+    const check = async () => {
+      const leases = await Promise.all(this.lab.nodes.map(({ name }) => this.speakerLease(name)));
+      const members = leases.flatMap((lease) => (lease !== undefined && isInLayer2(lease) ? lease.node : []));
+      if (members.join() !== expected.join()) throw new Error(`the group is ${members.join()}`);
+      return true;
+    };
+    await this.lab.waitFor(`the layer 2 group to be ${expected.join()}`, check, { timeoutMs: 40_000 });
   }
 
   async #speakerPod(node: string): Promise<PodObject> {

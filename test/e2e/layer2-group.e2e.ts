@@ -1,6 +1,6 @@
 /** Tests how speakers leave and join the layer 2 group. The tests run in order, on one pool and one Service. */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { isInLayer2, LAYER2_KEY, mayLeaveLayer2 } from "../../lib/model/layer2-group.ts";
+import { LAYER2_KEY, mayLeaveLayer2 } from "../../lib/model/layer2-group.ts";
 import type { Lab } from "../lab/lab.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
@@ -43,22 +43,13 @@ afterAll(async () => {
   await berth.install();
   await berth.deleteNamespace(ns);
   await berth.kubectl("delete", "ippool", ns);
-  await untilGroupIs(...NODES);
+  await berth.untilLayer2GroupIs(...NODES);
   await shared.release();
 }, 300_000);
 
 function select(nodeSelector: object): Promise<string> {
   const patch = [{ op: "add", path: "/spec/l2", value: { nodeSelector } }];
   return berth.kubectl("patch", "ippool", ns, "--type=json", "-p", JSON.stringify(patch));
-}
-
-async function untilGroupIs(...expected: readonly string[]): Promise<void> {
-  const check = async () => {
-    const leases = await Promise.all(NODES.map((node) => berth.speakerLease(node)));
-    expect(leases.flatMap((lease) => (lease !== undefined && isInLayer2(lease) ? lease.node : []))).toEqual(expected);
-    return true;
-  };
-  await lab.waitFor(`the layer 2 group to be ${expected.join()}`, check, { timeoutMs: 40_000 });
 }
 
 /** The number of objects in the speaker's caches of Nodes and of Leases. */
@@ -83,7 +74,7 @@ async function expectMoveWithoutLoss(node: string, edit: () => Promise<unknown>)
 }
 
 test("an unselected speaker watches only its own Node and Lease, and the group does not see its Lease", async () => {
-  await untilGroupIs("n1");
+  await berth.untilLayer2GroupIs("n1");
   expect(await cacheSizes("n2")).toEqual([1, 1]);
   // n1 sees its own Lease and the controller's.
   expect(await cacheSizes("n1")).toEqual([3, 2]);
@@ -94,14 +85,14 @@ test("a rolling update keeps the group, and loses nothing", async () => {
     await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
     await berth.ready();
   });
-  await untilGroupIs("n1");
+  await berth.untilLayer2GroupIs("n1");
   expect(await berth.kubectl("-n", berthNamespace, "logs", await berth.speakerOn("n2"))).not.toContain("Joined");
 }, 240_000);
 
 test("an edit of the selector moves the address to a speaker outside the group without loss", async () => {
   await berth.kubectl("label", "node", "n2", `${LABEL}=`);
   await expectMoveWithoutLoss("n2", () => select({ matchLabels: { [LABEL]: "" } }));
-  await untilGroupIs("n2");
+  await berth.untilLayer2GroupIs("n2");
 });
 
 test("an edit of the Nodes' labels does the same without a controller", async () => {
@@ -112,7 +103,7 @@ test("an edit of the Nodes' labels does the same without a controller", async ()
     await berth.kubectl("label", "node", "n2", `${LABEL}-`);
   });
   await berth.install();
-  await untilGroupIs("n3");
+  await berth.untilLayer2GroupIs("n3");
 });
 
 test("a speaker whose kernel replies for the address joins, so that the holder reports it", async () => {
@@ -124,17 +115,17 @@ test("a speaker whose kernel replies for the address joins, so that the holder r
   } finally {
     await lab.exec("n1", ["ip", "addr", "del", `${address}/32`, "dev", "eth0"]);
   }
-  await untilGroupIs("n3");
+  await berth.untilLayer2GroupIs("n3");
 }, 150_000);
 
 test("two selected speakers get a third as their witness", async () => {
   await select(on("n2", "n3"));
-  await untilGroupIs(...NODES);
+  await berth.untilLayer2GroupIs(...NODES);
 });
 
 test("if the selector matches no node, one speaker stays to report that for a new Service", async () => {
   await select(on("nosuch"));
-  await untilGroupIs("n1");
+  await berth.untilLayer2GroupIs("n1");
   await berth.apply(service("late", { namespace: ns, annotations, app: "web" }));
   const late = await berth.address("late", ns);
   const announced = async () => (await berth.vip(late)).status?.conditions?.find(({ type }) => type === "Announced");
@@ -143,13 +134,13 @@ test("if the selector matches no node, one speaker stays to report that for a ne
 
 test("the controller removes the label of a needed speaker that does not remove it itself", async () => {
   await select(on("n2"));
-  await untilGroupIs("n2");
+  await berth.untilLayer2GroupIs("n2");
   // A frozen speaker stands for one from before the group, which inherits the label in a rollback.
   const frozen = { node: "n3", pod: await berth.speakerOn("n3") };
   await lab.freeze(frozen);
   try {
     await select(on("n1", "n2", "n3"));
-    await untilGroupIs(...NODES);
+    await berth.untilLayer2GroupIs(...NODES);
     const lease = await berth.speakerLease("n3");
     expect(lease && [mayLeaveLayer2(lease), lease.meta.labels[LAYER2_KEY]]).toEqual([false, undefined]);
   } finally {

@@ -10,7 +10,11 @@ import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Updates a cluster whose Services got their addresses from a released version. */
 
+const onlyNode = (node: string) => ({ l2: { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } } });
+
 describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
+  /** If the pool selects one node, the other speakers leave the layer 2 group, which no released version knows. */
+  const hasSelector = commit === RELEASED_COMMITS.at(-1);
   const ns = `update-${commit}`;
   const annotations = { "berth.dev/pool": ns };
   let shared: SharedLab;
@@ -40,7 +44,7 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     const options = { namespace: ns, app: "web" } as const;
     await berth.apply(
       namespace(ns),
-      pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false }),
+      pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && onlyNode("n2")) }),
       backend("web", ["n2", "n3"], ns),
       service("both", { ...options, annotations, families: "RequireDualStack" }),
       service("local", { ...options, annotations, policy: "Local" }),
@@ -71,10 +75,17 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     await during("after-update", () => berth.install());
     const kept = await berth.kubectl("get", "service,virtualip,ippool", "-A", "-o", "jsonpath={..finalizers}");
     expect(kept).toBe("");
+    await berth.untilLayer2GroupIs(...(hasSelector ? ["n2"] : ["n1", "n2", "n3"]));
   }, 400_000);
 
   test("can be rolled back without disruption", async () => {
     await during("after-return", installReleased);
+    // The released speaker on n3 may have inherited the label that hid its Lease, and must still be able to take over.
+    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: onlyNode("n3") }));
+    for (const address of addresses) {
+      await berth.holder(address, (node) => node === "n3");
+      await berth.waitUntilReachable("c1", target(address));
+    }
   }, 400_000);
 
   test("the released manifest works with the new image", async () => {
