@@ -9,11 +9,13 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { KubeApi } from "../../../lib/kube/api.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
 import { loadKubeConfig } from "../../../lib/kube/kubeconfig.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
 import { fields, items } from "../../../lib/model/decode.ts";
 import { mayLeaveLayer2 } from "../../../lib/model/layer2-group.ts";
+import { API_VERSION } from "../../../lib/model/meta.ts";
 import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { waitFor } from "../../lab/host/run.ts";
 import { ApiServer, prepareNamespace } from "../burst/api-server.ts";
@@ -21,7 +23,7 @@ import { MeasuredController } from "../burst/controller.ts";
 import { cpuSeconds } from "../cpu-time.ts";
 import { formatFigure, type Measurement, tenths } from "../figures.ts";
 import { API_SCALE, type ClusterSize } from "./api.ts";
-import { createCluster, LEASES_PATH, nodeName, SERVICES, startKubelets } from "./api-cluster.ts";
+import { createCluster, LEASES_PATH, nodeName, ROUTER, SERVICES, startKubelets } from "./api-cluster.ts";
 import { longestGapSeconds, type SpeakerHistory, secondsUntilFirst } from "./api-history.ts";
 import { slowClockFlag } from "./api-slow-clock.ts";
 
@@ -108,6 +110,17 @@ async function startSpeakers(server: ApiServer): Promise<void> {
   await countUnmet(START_LIMIT_MS, ({ renewedMs }) => renewedMs.length > 0);
 }
 
+/** The controller writes the BGPPeer's status until it lists every node, and each such write goes to all speakers. */
+async function untilSessionsAreReported(admin: KubeApi): Promise<void> {
+  const isReported = async (): Promise<true | undefined> => {
+    const peer = await admin.get(apiPath(API_VERSION, "bgppeers", { name: ROUTER.name }));
+    return fields(fields(peer)["status"])["sessions"] === `${size.nodes}/${size.nodes}` || undefined;
+  };
+  const timeoutMs = START_LIMIT_MS * size.slowdown;
+  await waitFor("the BGPPeer's status to list all nodes", isReported, { timeoutMs, everyMs: 1_000 });
+  await sleep(SAMPLE_S * 1_000 * size.slowdown);
+}
+
 /** The samples are the traffic of the speakers and one controller replica, in both directions. */
 async function measureRest(server: ApiServer, controller: MeasuredController): Promise<Measurement> {
   const before = await readCounters(server);
@@ -175,7 +188,7 @@ async function measureRestart(server: ApiServer): Promise<Measurement> {
 
 await prepareNamespace();
 console.error(`bench: ${name}`);
-const server = await ApiServer.start(cluster);
+const server = await ApiServer.start(cluster, { slowdown: size.slowdown });
 try {
   const admin = createKubeApi({ config: loadKubeConfig(server.adminKubeconfig), userAgent: "kubelet" });
   await createCluster(admin, size);
@@ -196,6 +209,7 @@ try {
     START_LIMIT_MS,
     ({ watchingMs, isInLayer2 }, index) => watchingMs.length > 0 && isInLayer2 === index < size.layer2Nodes,
   );
+  await untilSessionsAreReported(admin);
   const { samples, also } = await measureRest(server, controller);
   console.log(
     formatFigure({
