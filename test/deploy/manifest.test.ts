@@ -73,8 +73,10 @@ test("the manifest has the expected objects, with the namespace and CRDs before 
     "Deployment berth-controller",
     "DaemonSet berth-speaker",
     "PriorityLevelConfiguration berth-speaker",
+    "PriorityLevelConfiguration berth-speaker-watches",
     "FlowSchema berth-controller",
     "FlowSchema berth-speaker",
+    "FlowSchema berth-speaker-watches",
   ]);
 });
 

@@ -85,8 +85,9 @@ describe("the API server", () => {
   test.each([
     { account: "berth-speaker", verb: "patch", what: "lease/berth-speaker-n1", level: "berth-speaker" },
     { account: "berth-speaker", verb: "get", what: "lease/berth-speaker-n1", level: "berth-speaker" },
-    { account: "berth-speaker", verb: "get", what: "leases", level: "workload-low" },
-    { account: "berth-speaker", verb: "get", what: "nodes", level: "workload-low" },
+    { account: "berth-speaker", verb: "get", what: "leases", level: "berth-speaker-watches" },
+    { account: "berth-speaker", verb: "get", what: "nodes", level: "berth-speaker-watches" },
+    { account: "berth-speaker", verb: "get", what: "node/n1", level: "workload-low" },
     { account: "berth-controller", verb: "patch", what: "lease/berth-controller", level: "leader-election" },
   ])("$verb $what by $account has the priority level $level", async ({ account, verb, what, level }) => {
     const as = `--as=system:serviceaccount:${berthNamespace}:${account}`;

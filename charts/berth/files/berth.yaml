@@ -1808,8 +1808,7 @@ spec:
             capabilities: { drop: [ALL], add: [NET_RAW] }
 ---
 # These objects keep Lease renewals from queueing behind other requests when the API server is overloaded. A speaker
-# that renews too late is considered failed. Berth's lists, watches and other writes stay in the built-in level
-# workload-low, so they cannot delay a renewal.
+# that renews too late is considered failed. Berth's other requests use other levels, so they cannot delay a renewal.
 #
 # The speakers have their own priority level, so that they and the kubelets' heartbeats cannot delay each other.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
@@ -1828,6 +1827,22 @@ spec:
       type: Queue
       # All speakers are one user, and so one flow: more queues would add no fairness. Each has one request in flight.
       queuing: { queues: 1, handSize: 1, queueLengthLimit: 1000 }
+---
+# After the API server restarts, every speaker lists and watches five resources at once. The built-in level workload-low
+# queues 300 requests per user, and tells the rest to wait for up to 32 s.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  name: berth-speaker-watches
+  labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
+spec:
+  type: Limited
+  limited:
+    nominalConcurrencyShares: 20
+    lendablePercent: 50
+    limitResponse:
+      type: Queue
+      queuing: { queues: 1, handSize: 1, queueLengthLimit: 5000 }
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
@@ -1863,3 +1878,21 @@ spec:
           resources: [leases]
           verbs: [get, create, patch]
           namespaces: [berth-system]
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: berth-speaker-watches
+  labels: { app.kubernetes.io/name: berth, app.kubernetes.io/component: speaker }
+spec:
+  priorityLevelConfiguration: { name: berth-speaker-watches }
+  matchingPrecedence: 1002
+  rules:
+    - subjects:
+        - { kind: ServiceAccount, serviceAccount: { name: berth-speaker, namespace: berth-system } }
+      resourceRules:
+        - apiGroups: ["*"]
+          resources: ["*"]
+          verbs: [list, watch]
+          namespaces: ["*"]
+          clusterScope: true
