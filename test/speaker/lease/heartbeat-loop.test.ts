@@ -86,7 +86,7 @@ describe("the heartbeat's shell", () => {
       await time.advance(1_500);
     }
     expect(api.closings).toBe(1);
-    await api.last.refuse(new KubeError("api-refused", "no", { status: 403 }));
+    await api.last.refuse(new KubeError("api-refused", "no", { status: 429, retryAfterMs: 30_000 }));
     await time.advance(30_000);
     await api.last.refuse(new KubeError("api-timeout", "slow"));
     expect(api.closings).toBe(2);
