@@ -5,18 +5,9 @@
  * use, but get no security updates.
  */
 import { createHash } from "node:crypto";
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
+import { hashLockFile, unpackPackages } from "./debian.ts";
 import { root } from "./names.ts";
 import type { Platform } from "./platform.ts";
 import { run } from "./tools.ts";
@@ -32,7 +23,7 @@ export function prepareCrossBuild(platform: Platform): void {
   if (platform.native) return;
   const lock = readFileSync(join(root, "package-lock.json"), "utf8");
   const stamp = join(platform.directory, "complete");
-  const lockHash = createHash("sha256").update(lock).digest("hex");
+  const lockHash = hashLockFile();
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === lockHash) return;
   console.log(`Fetching dependencies for linux/${platform.architecture}`);
   rmSync(platform.directory, { recursive: true, force: true });
@@ -42,7 +33,10 @@ export function prepareCrossBuild(platform: Platform): void {
   const { version, integrity } = packages[`node_modules/${koffi}`] ?? {};
   fetchPackage(platform, koffi, version, integrity);
   compileAddon(platform, "raw-socket");
-  fetchLibraries(platform);
+  writeFileSync(
+    join(platform.directory, "libraries"),
+    unpackPackages(platform.architecture, libraryPackages, platform.sysroot),
+  );
   relinkLoader(platform);
   writeFileSync(stamp, lockHash);
 }
@@ -88,56 +82,6 @@ function compileAddon({ directory, nodeArch, nodeHome, triplet }: Platform, name
     cwd: copy,
     env: { ...process.env, ...tools, npm_config_nodedir: nodeHome },
   });
-}
-
-/**
- * Downloads and unpacks the library packages that Node needs, with their dependencies. apt-get uses a private state
- * directory, so this needs no root and does not add an architecture to this machine.
- */
-function fetchLibraries({ architecture, directory, sysroot }: Platform): void {
-  const apt = join(directory, "apt");
-  for (const part of ["state/lists/partial", "cache/archives/partial"]) mkdirSync(join(apt, part), { recursive: true });
-  writeFileSync(join(apt, "status"), "");
-  const settings = {
-    "APT::Architecture": architecture,
-    "APT::Architectures": architecture,
-    "APT::Sandbox::User": "root",
-    "Acquire::Languages": "none",
-    "Dir::Cache": join(apt, "cache"),
-    "Dir::State": join(apt, "state"),
-    "Dir::State::status": join(apt, "status"),
-  };
-  const options = Object.entries(settings).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
-  try {
-    run(["apt-get", ...options, "-q", "update"]);
-    const install = ["install", "-q", "-y", "--no-install-recommends", "--download-only"];
-    run(["apt-get", ...options, ...install, ...libraryPackages]);
-  } catch (error) {
-    const advice = `apt-get found no packages for ${architecture}. Add a source that provides them to /etc/apt/sources.list.d`;
-    throw new Error(
-      `${advice} (Ubuntu hosts them in a separate repository), or build on a machine with that architecture.`,
-      {
-        cause: error,
-      },
-    );
-  }
-  createMergedUsr(sysroot);
-  const archives = globSync(join(apt, "cache/archives/*.deb")).sort();
-  writeFileSync(join(directory, "libraries"), archives.map((archive) => run(["dpkg-deb", "--show", archive])).join(""));
-  for (const archive of archives) {
-    const files = join(apt, "files.tar");
-    run(["sh", "-c", 'dpkg-deb --fsys-tarfile "$1" > "$2"', "sh", archive, files]);
-    run(["tar", "--extract", "--keep-directory-symlink", "--directory", sysroot, "--file", files]);
-  }
-  rmSync(apt, { recursive: true });
-}
-
-/** Links /lib to /usr/lib as Debian has done since version 12, so that packages may use either path. */
-function createMergedUsr(sysroot: string): void {
-  for (const name of ["lib", "lib64"]) {
-    mkdirSync(join(sysroot, "usr", name), { recursive: true });
-    symlinkSync(join("usr", name), join(sysroot, name));
-  }
 }
 
 /** Debian 12's amd64 loader is an absolute symlink, which would lead out of the sysroot to a file that arm64 lacks. */
