@@ -86,8 +86,8 @@ class HeartbeatLoop implements Heartbeat {
   #state: HeartbeatState;
   #nodeInfo: SpeakerNodeInfo | undefined;
   #lastNoResponseMs = Number.NEGATIVE_INFINITY;
-  #bgpReport: string | undefined;
-  #isInLayer2: boolean | undefined;
+  /** The parts of the node info that do not come from the layer 2 main loop. */
+  #extraInfo: Partial<SpeakerNodeInfo> = {};
 
   constructor(options: HeartbeatOptions) {
     this.#options = options;
@@ -112,22 +112,24 @@ class HeartbeatLoop implements Heartbeat {
   }
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void {
     this.#nodeInfo = nodeInfo;
-    const complete = { ...nodeInfo, bgpReport: this.#bgpReport, isInLayer2: this.#isInLayer2 };
-    this.#inbox.enqueue({ type: "node-info", nodeInfo: complete });
+    this.#inbox.enqueue({ type: "node-info", nodeInfo: { ...nodeInfo, ...this.#extraInfo } });
   }
-  setBgpReport(report: string): void {
-    this.#bgpReport = report;
-    if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
+  setBgpReport(bgpReport: string): void {
+    this.#addInfo({ bgpReport });
   }
   setInLayer2(isInLayer2: boolean): void {
-    this.#isInLayer2 = isInLayer2;
-    if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
+    this.#addInfo({ isInLayer2 });
   }
   shutdown(): void {
     this.#inbox.enqueue({ type: "shutdown" });
   }
   release(): void {
     this.#inbox.enqueue({ type: "release" });
+  }
+
+  #addInfo(info: Partial<SpeakerNodeInfo>): void {
+    this.#extraInfo = { ...this.#extraInfo, ...info };
+    if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
   }
 
   #handle(input: HeartbeatInput): void {
