@@ -1,7 +1,6 @@
 /**
  * `make image`: builds the root file system for each platform, then one archive that contains them all. It needs no
- * Docker daemon or image registry, because the tests and the demo run on machines that have neither. Building for this
- * machine's own platform, the default, needs no network either.
+ * Docker daemon or image registry, because the tests and the demo run on machines that have neither.
  *
  * The image runs on every node with NET_RAW, so it contains only what it needs: no shell, npm or compiler.
  */

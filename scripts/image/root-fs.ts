@@ -5,6 +5,7 @@ import { installBase } from "./base.ts";
 import { installCliInImage } from "./cli.ts";
 import { prepareCrossBuild } from "./cross.ts";
 import { normaliseDirectoryModes } from "./files.ts";
+import { installNft } from "./nft.ts";
 import type { Platform } from "./platform.ts";
 
 /**
@@ -18,6 +19,7 @@ export async function buildRootFs(platform: Platform, version?: string): Promise
   mkdirSync(platform.rootFs, { recursive: true });
   // The base is the Node runtime, the shared libraries and the user accounts.
   installBase(platform, nativeAddonPaths(platform));
+  installNft(platform);
   // The app is the bundled controller and speaker programs, with their licences.
   const packages = await installApp(platform, version);
   await installCliInImage(platform.rootFs, version);

@@ -19,6 +19,7 @@ import { writeArchive } from "../image/archive.ts";
 import { buildCli } from "../image/cli.ts";
 import { listLibraryPackages } from "../image/cross.ts";
 import { root } from "../image/names.ts";
+import { listNftPackages } from "../image/nft.ts";
 import type { Platform } from "../image/platform.ts";
 import { buildRootFs } from "../image/root-fs.ts";
 import { run } from "../image/tools.ts";
@@ -43,7 +44,8 @@ export async function buildRelease(
   const contents: ImageContents[] = [];
   for (const platform of platforms) {
     const packages = await buildRootFs(platform, version);
-    contents.push({ architecture: platform.architecture, packages, libraries: listLibraryPackages(platform) });
+    const libraries = listLibraryPackages(platform) + listNftPackages(platform);
+    contents.push({ architecture: platform.architecture, packages, libraries });
   }
   const name = `${image}:${version}`;
   const path = join(directory, `berth-image-${version}.tar`);

@@ -9,7 +9,7 @@ export interface ImageContents {
   readonly architecture: string;
   /** Directories of npm packages. */
   readonly packages: readonly string[];
-  /** The Debian packages that provide the shared libraries, one per line: the name, a tab and the version. */
+  /** The Debian packages that provide nft and the shared libraries, one per line: the name, a tab and the version. */
   readonly libraries: string;
 }
 

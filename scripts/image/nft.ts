@@ -1,0 +1,74 @@
+/** Puts Debian's `nft` program into the image, with its shared libraries and licences. */
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { parseLdd } from "./base.ts";
+import { hashLockFile, unpackPackages } from "./debian.ts";
+import { installFile } from "./files.ts";
+import type { Platform } from "./platform.ts";
+import { emulatorPrefix, run } from "./tools.ts";
+
+const IMAGE_PATH = "usr/local/bin/nft";
+/** The image has these from base.ts already. */
+const BASE_PACKAGE = /^(libc6|libgcc-s1|gcc-\d+-base)\b/;
+
+const directoryOf = ({ directory }: Platform): string => join(directory, "nft");
+
+/**
+ * Call it after `installBase`. On a machine that cannot download Debian packages, the image for its own platform is
+ * built without nft, since only two optional features need it.
+ */
+export function installNft(platform: Platform): void {
+  const { rootFs, triplet, loader } = platform;
+  const sysroot = join(directoryOf(platform), "system");
+  try {
+    fetchNft(platform, sysroot);
+  } catch (error) {
+    if (!platform.native) throw error;
+    console.log(
+      "Could not download the package nftables with apt-get. keepConnections and answerPing will not work with this image.",
+    );
+    return;
+  }
+  const program = join(sysroot, "usr/sbin/nft");
+  const libraries = join("lib", triplet);
+  const list = [join(platform.sysroot, loader), "--library-path", join(sysroot, libraries), "--list", program];
+  for (const library of parseLdd(run([...emulatorPrefix(platform, platform.sysroot), ...list]))) {
+    const target = join(rootFs, libraries, basename(library));
+    if (!existsSync(target)) installFile(library, target, "program");
+  }
+  installFile(program, join(rootFs, IMAGE_PATH), "program");
+  for (const line of listNftPackages(platform).trim().split("\n")) {
+    const [name = ""] = line.split(/[:\t]/);
+    installFile(join(sysroot, "usr/share/doc", name, "copyright"), join(rootFs, "licenses", name), "data");
+  }
+  // Debian's copyright files refer to these for the full texts.
+  for (const text of globSync("/usr/share/common-licenses/{GPL-[23],LGPL-{2,2.1,3}}"))
+    installFile(text, join(rootFs, "licenses/common-licenses", basename(text)), "data");
+  run([
+    ...emulatorPrefix(platform, rootFs),
+    join(rootFs, loader),
+    "--library-path",
+    join(rootFs, libraries),
+    join(rootFs, IMAGE_PATH),
+    "--version",
+  ]);
+}
+
+/** One line per package, with its name, a tab and its version. Throws if nft was not downloaded. */
+export function listNftPackages(platform: Platform): string {
+  const path = join(directoryOf(platform), "packages");
+  if (!existsSync(path))
+    throw new Error("the image lacks nft. Build it on Debian or Ubuntu, with access to its packages");
+  return readFileSync(path, "utf8");
+}
+
+/** Downloads once per version of package-lock.json. */
+function fetchNft(platform: Platform, sysroot: string): void {
+  const directory = directoryOf(platform);
+  const stamp = join(directory, "complete");
+  if (existsSync(stamp) && readFileSync(stamp, "utf8") === hashLockFile()) return;
+  rmSync(directory, { recursive: true, force: true });
+  const lines = unpackPackages(platform.architecture, ["nftables"], sysroot).split(/^/m);
+  writeFileSync(join(directory, "packages"), lines.filter((line) => !BASE_PACKAGE.test(line)).join(""));
+  writeFileSync(stamp, hashLockFile());
+}
