@@ -2,7 +2,7 @@
  * The fields of Services, EndpointSlices and pods that only diagnosis needs. They are not in lib/model, because the
  * controller and the speakers would keep them in memory for every object in the cluster.
  */
-import { asInteger, asText, fields, items, type Json, texts } from "../lib/model/decode.ts";
+import { asInteger, asText, fields, items, type Json } from "../lib/model/decode.ts";
 import { parseEndpointSlice } from "../lib/model/endpoint-slice.ts";
 import { parseService, type Service, type ServicePort } from "../lib/model/service.ts";
 import { type SliceSummary, summariseSlice } from "../speaker/eligibility/endpoints.ts";
@@ -15,7 +15,6 @@ export interface PortMapping extends ServicePort {
 
 export interface ServiceDetails extends Service {
   readonly ports: readonly PortMapping[];
-  /** spec.loadBalancerSourceRanges. */
   readonly sourceRanges: readonly string[];
 }
 
@@ -39,7 +38,7 @@ export function parseServiceDetails(raw: Json): ServiceDetails | undefined {
       nodePort: asInteger(nodePort),
     };
   });
-  return { ...service, ports, sourceRanges: texts(spec["loadBalancerSourceRanges"]).map((range) => range.trim()) };
+  return { ...service, ports, sourceRanges: service.sourceRanges ?? [] };
 }
 
 export function parseSliceDetails(raw: Json): SliceDetails | undefined {

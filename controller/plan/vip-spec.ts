@@ -3,7 +3,12 @@
  * Services.
  */
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import type { VirtualIP, VirtualIPService, VirtualIPSpec } from "../../lib/model/virtual-ip.ts";
+import {
+  SOURCE_RANGES_MAX,
+  type VirtualIP,
+  type VirtualIPService,
+  type VirtualIPSpec,
+} from "../../lib/model/virtual-ip.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { effectiveSharingKey } from "../rules/sharing.ts";
 import type { PlanContext } from "./problems.ts";
@@ -15,7 +20,8 @@ import type { PlanContext } from "./problems.ts";
 export function buildServiceEntry(service: Service, renumber: string): VirtualIPService {
   const { namespace, name, uid } = service.meta;
   const { externalTrafficPolicy, ports } = service;
-  const entry = { namespace, name, uid, externalTrafficPolicy, ports };
+  const sourceRanges = service.sourceRanges?.slice(0, SOURCE_RANGES_MAX);
+  const entry = { namespace, name, uid, externalTrafficPolicy, ports, ...(sourceRanges && { sourceRanges }) };
   return renumber === "" ? entry : { ...entry, renumber };
 }
 

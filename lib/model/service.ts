@@ -49,6 +49,8 @@ export interface Service {
   readonly externalTrafficPolicy: ExternalTrafficPolicy;
   readonly ports: readonly ServicePort[];
   readonly selector: Labels;
+  /** `spec.loadBalancerSourceRanges`, without the surrounding spaces that the API server allows. Absent if empty. */
+  readonly sourceRanges?: readonly string[];
   readonly ingress: readonly Ingress[];
   readonly conditions: readonly Condition[];
   /** The field manager that last wrote the ingress list. Absent if the list is empty. */
@@ -61,6 +63,7 @@ export function parseService(raw: Json): Service | undefined {
   const spec = fields(fields(raw)["spec"]);
   const status = fields(fields(raw)["status"]);
   const ingressWriter = findIngressWriter(raw);
+  const sourceRanges = texts(spec["loadBalancerSourceRanges"]).map((range) => range.trim());
   return {
     meta,
     type: asText(spec["type"]) ?? "ClusterIP",
@@ -73,6 +76,7 @@ export function parseService(raw: Json): Service | undefined {
     externalTrafficPolicy: spec["externalTrafficPolicy"] === "Local" ? "Local" : "Cluster",
     ports: items(spec["ports"]).flatMap(parsePort),
     selector: textMap(spec["selector"]),
+    ...(sourceRanges.length === 0 ? {} : { sourceRanges }),
     ingress: items(fields(status["loadBalancer"])["ingress"]).map(parseIngress),
     conditions: parseConditions(status["conditions"]),
     ...(ingressWriter === undefined ? {} : { ingressWriter }),

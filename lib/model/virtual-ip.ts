@@ -1,7 +1,7 @@
 import { formatMac, parseMac } from "../address/mac.ts";
 import { type BgpRules, bgpRulesJson, parseBgpRules } from "./bgp/rules.ts";
 import { parseConditions } from "./conditions.ts";
-import { asBoolean, asInteger, asText, fields, type Json, parseAll, parseMeta } from "./decode.ts";
+import { asBoolean, asInteger, asText, fields, items, type Json, parseAll, parseMeta, texts } from "./decode.ts";
 import { API_VERSION, type Condition, type ObjectMeta, type PortProtocol } from "./meta.ts";
 import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
 
@@ -20,6 +20,10 @@ export const RENUMBER_MAX_LENGTH = 63;
  */
 export const MOVE_TO_ANNOTATION = "berth.dev/move-to";
 
+/** These two limits are in the VirtualIP schema. The second follows from the ring size in speaker/nftables/rules.ts. */
+export const SOURCE_RANGES_MAX = 256;
+const PREVIOUS_HOLDERS_MAX = 14;
+
 export interface VirtualIPService {
   readonly namespace: string;
   readonly name: string;
@@ -31,6 +35,8 @@ export interface VirtualIPService {
    * new value on the Service requests a different address.
    */
   readonly renumber?: string | undefined;
+  /** The Service's `loadBalancerSourceRanges`, at most SOURCE_RANGES_MAX of them. Absent if it has none. */
+  readonly sourceRanges?: readonly string[] | undefined;
 }
 
 /** Why and for how long an address is kept out of allocation after a host outside the cluster was found using it. */
@@ -73,7 +79,15 @@ export interface Holder {
   readonly from: string;
   /** Why the holder last changed, such as "first-holder" or "holder-unreachable". */
   readonly reason: string;
+  /** Earlier holders that may still have open connections, newest first. Written only with --keep-connections. */
+  readonly previous?: readonly PreviousHolder[] | undefined;
 }
+
+export type PreviousHolder = {
+  readonly node: string;
+  /** When forwarding to the node ends, in RFC 3339 format. */
+  readonly until: string;
+};
 
 /** The custom resource for one allocated address. The controller writes its spec, and the nodes elect its holder. */
 export interface VirtualIP {
@@ -153,6 +167,24 @@ export function requestedMoveTarget({ meta, holder }: VirtualIP): string {
   return holder !== undefined && epoch === String(holder.epoch) ? node : "";
 }
 
+/** The previous holders to which connections are still forwarded at `wallMs`. */
+export function drainingHolders(holder: Holder | undefined, wallMs: number): readonly PreviousHolder[] {
+  return (holder?.previous ?? []).filter(({ until }) => Date.parse(until) > wallMs);
+}
+
+/** The value of `previous` for the record `next`, which replaces `current` at `wallMs`. */
+export function nextPreviousHolders(
+  current: Holder | undefined,
+  next: Pick<Holder, "node" | "reason">,
+  wallMs: number,
+  drainMs: number,
+): readonly PreviousHolder[] {
+  const node = current === undefined || next.reason === "holder-unreachable" ? "" : current.node;
+  return [{ node, until: new Date(wallMs + drainMs).toISOString() }, ...drainingHolders(current, wallMs)]
+    .filter((previous) => previous.node !== "" && previous.node !== next.node)
+    .slice(0, PREVIOUS_HOLDERS_MAX);
+}
+
 function parseQuarantine(raw: Json | undefined): Quarantine | undefined {
   const { until, times, mac } = fields(raw);
   const text = asText(until);
@@ -168,7 +200,15 @@ function parseService(raw: Json): VirtualIPService | undefined {
   if (namespace === undefined || name === undefined || uid === undefined || ports === undefined) return undefined;
   const externalTrafficPolicy = asText(service["externalTrafficPolicy"]) === "Local" ? "Local" : "Cluster";
   const renumber = asText(service["renumber"]);
-  const entry: VirtualIPService = { namespace, name, uid, externalTrafficPolicy, ports };
+  const sourceRanges = texts(service["sourceRanges"]);
+  const entry = {
+    namespace,
+    name,
+    uid,
+    externalTrafficPolicy,
+    ports,
+    ...(sourceRanges.length > 0 && { sourceRanges }),
+  } as const;
   return renumber === undefined ? entry : { ...entry, renumber };
 }
 
@@ -187,6 +227,9 @@ export function parseHolder(raw: Json): Holder | undefined {
   if (node === undefined || epoch === undefined) return undefined;
   const text = (field: string) => asText(holder[field]) ?? "";
   const mac = parseMac(text("mac"));
+  const previous = items(holder["previous"])
+    .map(fields)
+    .map((entry) => ({ node: asText(entry["node"]) ?? "", until: asText(entry["until"]) ?? "" }));
   return {
     node,
     instance: text("instance"),
@@ -196,6 +239,7 @@ export function parseHolder(raw: Json): Holder | undefined {
     mac: mac.ok ? formatMac(mac.value) : "",
     from: text("from"),
     reason: text("reason"),
+    ...(previous.length > 0 && { previous }),
   };
 }
 
@@ -231,6 +275,7 @@ export function virtualIPSpecJson(spec: VirtualIPSpec): Json {
         name === "" ? { protocol, port } : { name, protocol, port },
       ),
       ...((service.renumber ?? "") === "" ? {} : { renumber: service.renumber }),
+      ...(service.sourceRanges === undefined ? {} : { sourceRanges: service.sourceRanges }),
     })),
     ...((spec.sharingKey ?? "") === "" ? {} : { sharingKey: spec.sharingKey }),
     ...(spec.quarantine === undefined ? {} : { quarantine: { ...spec.quarantine } }),
