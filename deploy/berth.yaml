@@ -1070,6 +1070,12 @@ spec:
                         type: string
                         description: Value of the Service's berth.dev/renumber annotation when it was assigned this address.
                         maxLength: 63
+                      sourceRanges:
+                        type: array
+                        description: The first 256 of the Service's spec.loadBalancerSourceRanges, which also restrict replies to ping.
+                        maxItems: 256
+                        x-kubernetes-list-type: atomic
+                        items: { type: string }
                 sharingKey:
                   type: string
                   description: >-
@@ -1382,6 +1388,25 @@ spec:
                       type: string
                       description: Reason for the last change of holder, such as first-holder or holder-unreachable.
                       maxLength: 64
+                    previous:
+                      type: array
+                      description: >-
+                        Earlier holders, to which packets of their open connections are forwarded. Only set with the
+                        speakers' keepConnections setting.
+                      maxItems: 14
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        required: [node, until]
+                        properties:
+                          node:
+                            type: string
+                            description: Name of the node.
+                            maxLength: 253
+                          until:
+                            type: string
+                            description: Time at which forwarding to the node ends.
+                            format: date-time
                 conditions:
                   type: array
                   description: Latest observations of the object's state, one per condition type.

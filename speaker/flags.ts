@@ -21,6 +21,9 @@ export interface SpeakerFlags extends CommonFlags {
   /** In seconds; 0 turns the repetition off. */
   readonly announceEvery: number;
   readonly strictExcludeLabel: boolean;
+  readonly keepConnections: boolean;
+  readonly connectionDrainSeconds: number;
+  readonly answerPing: boolean;
 }
 
 /** Defines the command line. Commander reads `process.env` itself. */
@@ -68,9 +71,38 @@ export function speakerCommand(): Command {
         .default(false)
         .argParser(parseBoolean),
     );
+  addNftablesFlags(command);
   const podUid = "used by a restarted container to recognise its previous instance";
   // `healthPort` is the default for --health-port, which serves /metrics as well as the health endpoints.
   return addCommonFlags(command, { podUidHelp: podUid, healthPort: 7473 });
+}
+
+function addNftablesFlags(command: Command): void {
+  command
+    .addOption(
+      new Option(
+        "--keep-connections <true|false>",
+        "If true, open TCP connections survive a planned move of a layer 2 address. Needs the NET_ADMIN capability",
+      )
+        .env("BERTH_KEEP_CONNECTIONS")
+        .default(false)
+        .argParser(parseBoolean),
+    )
+    .addOption(
+      new Option("--connection-drain-seconds <seconds>", "How long after a move --keep-connections keeps a connection")
+        .env("BERTH_CONNECTION_DRAIN_SECONDS")
+        .default(3_600)
+        .argParser((text) => parseIntegerInRange(text, 1, 604_800)),
+    )
+    .addOption(
+      new Option(
+        "--answer-ping <true|false>",
+        "If true, Service addresses reply to ping. Needs the NET_ADMIN capability",
+      )
+        .env("BERTH_ANSWER_PING")
+        .default(false)
+        .argParser(parseBoolean),
+    );
 }
 
 /** Parses the flags and environment. For help or on an error, Commander prints the message and exits the process. */

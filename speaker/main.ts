@@ -3,6 +3,7 @@
  * flags, starts the components, and passes the node's addresses on at shutdown. The components are:
  * - `speaker`: runs the main loop that decides which addresses this node announces;
  * - `bgp`: opens BGP sessions and announces routes;
+ * - `nftables`: keeps connections across moves and replies to ping, if one of the two is turned on;
  * - `frames`: the connection to the frame worker, the thread that sends and receives the frames;
  * - `heartbeat`: acquires and renews this node's Lease, which names the active speaker process (`instance`);
  * - `watches`: the informers for the API objects.
@@ -13,6 +14,7 @@ import type { KubeApi } from "../lib/kube/api.ts";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
+import { NFTABLES_FEATURES } from "../lib/model/nftables-report.ts";
 import { instanceId, LEASE_EXPIRY_MS } from "../lib/model/speaker-lease.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
@@ -37,6 +39,8 @@ import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "./lease/he
 import { LeaseOwner, type LeaseOwnerOptions } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
+import { NftablesKeeper } from "./nftables/io/keeper.ts";
+import { readTcpLoose, runNft } from "./nftables/io/kernel.ts";
 import { exitImmediately } from "./sockets/libc.ts";
 import { createWatches, type Watches } from "./watches.ts";
 
@@ -58,7 +62,10 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
   const heartbeat = createHeartbeat({
     ...common,
     random: systemRandom,
-    onEvent: (event) => onHeartbeatEvent(event, speaker, bgp, watches),
+    onEvent: (event) => {
+      onHeartbeatEvent(event, speaker, bgp, watches);
+      nftables?.onHeartbeatEvent(event);
+    },
   });
   const bgp = createBgpSpeaker(options, instance, api, heartbeat, log);
   const speaker = new Layer2Speaker({
@@ -76,9 +83,12 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     },
     relistIfStale: (all) => relistIfStale(all, watches, bgp),
     onReady: () => startHeartbeat(speaker, heartbeat, proxy, options.uplinkCheck, log),
+    onStep: () => nftables?.onLayer2Step(),
+    connectionDrainMs: options.keepConnections ? options.connectionDrainSeconds * 1_000 : undefined,
   });
-  const watches = connectWatches(common, speaker, bgp, heartbeat);
   const proxy = startHostMonitors(speaker, bgp, log);
+  const nftables = startNftables(options, common, speaker, proxy, heartbeat);
+  const watches = connectWatches(common, speaker, heartbeat, [bgp, nftables]);
   if (options.announceEvery > 0) setInterval(() => speaker.announceAgain(), options.announceEvery * 1_000);
   handleExits(speaker, bgp, frames, log);
   log.info({ node, instance, namespace: options.namespace }, "Starting speaker");
@@ -118,6 +128,29 @@ function createBgpSpeaker(
   });
 }
 
+function startNftables(
+  options: SpeakerFlags,
+  common: LeaseOwnerOptions & { readonly instance: string },
+  speaker: Layer2Speaker,
+  proxy: ProxyMonitor,
+  heartbeat: Heartbeat,
+): NftablesKeeper | undefined {
+  const features = NFTABLES_FEATURES.filter((feature) => options[feature]);
+  if (features.length === 0) return undefined;
+  const keeper = new NftablesKeeper({
+    ...common,
+    features,
+    podName: options.podName,
+    clock: systemClock,
+    runNft,
+    readLayer2: () => speaker.state,
+    readHost: () => ({ links: speaker.links, proxy: proxy.presence(), isTcpLoose: readTcpLoose() }),
+    onReport: (report) => heartbeat.setNftablesReport(report),
+  });
+  setInterval(() => keeper.poll(), KERNEL_POLL_MS);
+  return keeper;
+}
+
 function handleExits(speaker: Layer2Speaker, bgp: BgpSpeaker, frames: FramePort, log: Logger): void {
   speaker.onForcedExit(async () => {
     // Another process has taken this node's Lease, or the frame worker has died or hung. Exit, so that the container is
@@ -136,14 +169,15 @@ function handleExits(speaker: Layer2Speaker, bgp: BgpSpeaker, frames: FramePort,
 function connectWatches(
   common: LeaseOwnerOptions & { readonly log: ProgramLogger },
   speaker: Layer2Speaker,
-  bgp: BgpSpeaker,
   heartbeat: Heartbeat,
+  others: readonly (BgpSpeaker | NftablesKeeper | undefined)[],
 ): Watches {
   const { node, log } = common;
   // Sets the ownerReference of this node's Lease, so that the Lease is deleted with the Node.
   const leaseOwner = new LeaseOwner(common);
   const membership = new Layer2Membership({
     node,
+    clock: systemClock,
     log,
     post: (event) => speaker.post(event),
     readKernel: () => speaker.state,
@@ -155,7 +189,7 @@ function connectWatches(
     ...common,
     deps: { clock: systemClock, random: systemRandom, log },
     post: (event) => {
-      bgp.onWatchEvent(event);
+      for (const other of others) other?.onWatchEvent(event);
       membership.onWatchEvent(event);
     },
     onLogLevel: createLogLevelHandler(log, node),

@@ -3,6 +3,7 @@
 import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
+import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
@@ -71,5 +72,6 @@ function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readon
       : [
           `the kernel replies to ARP or NDP for ${joinWithLimit(kernelOwned, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
         ]),
+    ...readNftablesReport(lease).problems,
   ];
 }

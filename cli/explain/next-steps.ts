@@ -101,7 +101,7 @@ export function isRoutedOnly({ mode }: EntryPoint): boolean {
   return mode === "bgp" || mode === "external";
 }
 
-/** The addresses do not reply to ping, so the test needs a port. */
+/** A reply to ping would not show that the Service works, so the test needs a port. */
 function connectInstruction(ip: string, port: number, { protocol }: PortMapping): string {
   if (protocol !== "TCP") return `connect to ${ip} ${protocol} port ${port} with the application's client`;
   return `run: curl http://${ip.includes(":") ? `[${ip}]` : ip}:${port} --max-time 5`;

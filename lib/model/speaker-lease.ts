@@ -14,6 +14,7 @@ import { BGP_ANNOTATION } from "./bgp/report.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
+import { NFTABLES_ANNOTATION } from "./nftables-report.ts";
 import {
   INTERFACES_MAX,
   LINK_NAME,
@@ -138,6 +139,8 @@ export interface SpeakerNodeInfo {
   readonly foreignHosts?: ForeignHosts | undefined;
   /** The serialised BgpReport. Speakers do not read each other's. Absent while the cluster does not use BGP. */
   readonly bgpReport?: string | undefined;
+  /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
+  readonly nftablesReport?: string | undefined;
   /** Whether the speaker is in the layer 2 group. It is written as a label, and read with `isInLayer2`. */
   readonly isInLayer2?: boolean | undefined;
 }
@@ -232,8 +235,8 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
 }
 
 /**
- * The node info as annotations. An update never has to remove one: all are always present, except for the BGP report,
- * which is void once the Lease names another process. Equal input gives equal text.
+ * The node info as annotations. An update never has to remove one: all are always present, except for the two reports,
+ * which are void once the Lease names another process. Equal input gives equal text.
  */
 export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<string, string>> {
   return {
@@ -246,6 +249,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
     [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
+    ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
   };
 }
 

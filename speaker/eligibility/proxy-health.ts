@@ -45,6 +45,14 @@ export function initialProxyHealth(now: number): ProxyHealth {
   return { present: false, sinceMs: now, absentAfterMs: ABSENT_AFTER_MS, ready: false };
 }
 
+/** "unknown" means that nothing listens on the health port, but kube-proxy may be starting or restarting. */
+export type ProxyPresence = "present" | "absent" | "unknown";
+
+export function proxyPresence(state: ProxyHealth, now: number): ProxyPresence {
+  if (state.present) return "present";
+  return now - state.sinceMs >= Math.max(state.absentAfterMs, ABSENT_AFTER_MS) ? "absent" : "unknown";
+}
+
 /**
  * Skips the start-up wait. Used when the previous speaker process on this node reported kube-proxy as ready a moment
  * ago. If the port refuses connections now, kube-proxy is either not installed or only restarting, so the node counts

@@ -14,6 +14,8 @@ import {
   PROXY_TIMEOUT_MS,
   type ProxyCheckResult,
   type ProxyHealth,
+  type ProxyPresence,
+  proxyPresence,
   stepProxyHealth,
 } from "../eligibility/proxy-health.ts";
 
@@ -39,6 +41,7 @@ export interface ProxyMonitor {
    * as ready a moment ago.
    */
   assumeReady(): void;
+  presence(): ProxyPresence;
   stop(): void;
 }
 
@@ -78,6 +81,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   void poll();
   return {
     assumeReady: () => setHealth(assumeProxyReady(health)),
+    presence: () => proxyPresence(health, clock.monotonicMs()),
     stop: () => {
       stopped = true;
       cancel();

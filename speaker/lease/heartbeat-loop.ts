@@ -56,6 +56,8 @@ export interface Heartbeat {
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
   /** Sets the serialised BgpReport, which is published with the node info. */
   setBgpReport(report: string): void;
+  /** Sets the serialised NftablesReport, which is published with the node info. */
+  setNftablesReport(report: string): void;
   /** Sets whether the speaker is in the layer 2 group, which is published with the node info. */
   setInLayer2(isInLayer2: boolean): void;
   /**
@@ -116,6 +118,9 @@ class HeartbeatLoop implements Heartbeat {
   }
   setBgpReport(bgpReport: string): void {
     this.#addInfo({ bgpReport });
+  }
+  setNftablesReport(nftablesReport: string): void {
+    this.#addInfo({ nftablesReport });
   }
   setInLayer2(isInLayer2: boolean): void {
     this.#addInfo({ isInLayer2 });

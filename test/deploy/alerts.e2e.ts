@@ -14,6 +14,7 @@ import "../../speaker/lease/heartbeat-loop.ts";
 import "../../speaker/bgp/io/metrics.ts";
 import "../../speaker/host/metrics.ts";
 import "../../speaker/layer2/io/metrics.ts";
+import "../../speaker/nftables/io/metrics.ts";
 import { readPage } from "../docs/tables.ts";
 import { runOrThrow, waitFor } from "../lab/host/run.ts";
 import { Spawned } from "../lab/network/spawned.ts";

@@ -10,8 +10,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 
-/** The speaker's ways of announcing. Only speaker/main.ts imports them, and neither imports the other. */
-export const protocolFolders: readonly string[] = ["speaker/layer2", "speaker/bgp"];
+/** The speaker's ways of announcing, and its nftables rules. Only speaker/main.ts imports them. */
+export const protocolFolders: readonly string[] = ["speaker/layer2", "speaker/bgp", "speaker/nftables"];
 
 /** The top-level folders that are shipped. The others may use any installed package. */
 export const productParts: readonly string[] = ["lib", "controller", "speaker", "cli"];
@@ -56,8 +56,8 @@ export const owners: Readonly<Record<string, Owner>> = {
   },
   "node:https": apiConnections,
   "node:child_process": {
-    files: ["cli/connect/kubectl.ts"],
-    reason: "the image has no other program to run; the CLI runs only the user's kubectl",
+    files: ["cli/connect/kubectl.ts", "speaker/nftables/io/kernel.ts"],
+    reason: "the speaker runs only nft, and the CLI only the user's kubectl",
   },
   "node:worker_threads": {
     files: ["speaker/main.ts", "speaker/layer2/worker/**", "speaker/bgp/io/bfd/**"],
@@ -81,7 +81,7 @@ export const shells: readonly string[] = [
   "controller/io/**",
   "controller/leader/leader-loop.ts",
   "controller/view/browser.ts",
-  "speaker/{bgp,layer2}/io/**",
+  "speaker/{bgp,layer2,nftables}/io/**",
   "cli/{commands,connect,io}/**",
   "lib/runtime/**",
   "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",

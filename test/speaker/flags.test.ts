@@ -32,6 +32,9 @@ describe("flags of the speaker", () => {
       uplinkCheck: false,
       announceEvery: 0,
       strictExcludeLabel: false,
+      keepConnections: false,
+      connectionDrainSeconds: 3600,
+      answerPing: false,
     });
   });
 
@@ -48,6 +51,9 @@ describe("flags of the speaker", () => {
     ["BERTH_UPLINK_CHECK", "true", "uplinkCheck", true],
     ["BERTH_ANNOUNCE_EVERY", "60", "announceEvery", 60],
     ["BERTH_STRICT_EXCLUDE_LABEL", "true", "strictExcludeLabel", true],
+    ["BERTH_KEEP_CONNECTIONS", "true", "keepConnections", true],
+    ["BERTH_CONNECTION_DRAIN_SECONDS", "60", "connectionDrainSeconds", 60],
+    ["BERTH_ANSWER_PING", "true", "answerPing", true],
   ])("%s=%s is read", (variable, text, flag, value) => {
     expect(read(variable === "NODE_NAME" ? [] : ["--node-name", "n1"], { [variable]: text })).toMatchObject({
       [flag]: value,
@@ -63,6 +69,7 @@ describe("flags of the speaker", () => {
     [["--node-name", "n", "--uplink-check", "yes"], "--uplink-check"],
     [["--node-name", "n", "--announce-every", "1m"], "--announce-every"],
     [["--node-name", "n", "--strict-exclude-label", "1"], "--strict-exclude-label"],
+    [["--node-name", "n", "--connection-drain-seconds", "0"], "--connection-drain-seconds"],
     [["--node-name", "n", "--colour"], "--colour"],
     [["--node-name", "n", "more"], "too many arguments"],
   ])("rejects %j and names the flag", (args, named) => {

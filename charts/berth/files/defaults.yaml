@@ -71,6 +71,12 @@ speaker:
   # Never announce from nodes labelled node.kubernetes.io/exclude-from-external-load-balancers, even if no other node is
   # eligible.
   strictExcludeLabel: false
+  # Open TCP connections survive a planned move of a layer 2 address. Adds the NET_ADMIN capability to the speakers.
+  keepConnections: false
+  # How long after a move such a connection is kept.
+  connectionDrainSeconds: 3600
+  # Service addresses reply to ping. Adds the NET_ADMIN capability to the speakers.
+  answerPing: false
   # Host port for /metrics. Change it if another program on the nodes uses this port.
   metricsPort: 7473
   # Port on 127.0.0.1 for the kubelet's health probes.

@@ -3,7 +3,7 @@
  * ranks them. The functions are pure, so the same input gives the same order on every node. Each node runs a speaker
  * (Berth's agent), which publishes its state in a Lease. Each address has a VirtualIP object, which names its holder.
  *
- * The order ignores how many addresses a node already holds, and addresses are never rebalanced. A fast failover needs
+ * The order ignores how many addresses a node already holds, and only a user rebalances them. A fast failover needs
  * all nodes to agree on the order without communicating. They would not agree on the load, because it is counted from
  * the status of all VirtualIPs, which changes during a failover and reaches each node at a different time. A node that
  * comes back therefore holds few addresses until others fail. That only costs bandwidth, whereas a move breaks every

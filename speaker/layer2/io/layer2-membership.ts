@@ -12,7 +12,8 @@ import { mayLeaveLayer2 } from "../../../lib/model/layer2-group.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { drainingHolders, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { WatchScope } from "../../node-watches.ts";
 import type { WatchEvent } from "../../watches.ts";
@@ -21,6 +22,7 @@ import { findProxyArpInterface } from "../candidates/proxy-arp.ts";
 
 export interface Layer2MembershipOptions {
   readonly node: string;
+  readonly clock: Clock;
   readonly log: Logger;
   /** Passes an event to the layer 2 main loop. */
   readonly post: (event: WatchEvent) => void;
@@ -115,12 +117,16 @@ export class Layer2Membership {
     return !this.#mayLeave || this.#vips.values().some((vip) => this.#isNeededFor(vip));
   }
 
-  /** If this node's kernel replies for the address, the holder needs this node's Lease to report that. */
+  /**
+   * If this node's kernel replies for the address, the holder needs this node's Lease to report that. If this node is a
+   * previous holder, the others need its Lease to forward its connections.
+   */
   #isNeededFor(vip: VirtualIP): boolean {
-    const { node, readKernel } = this.#options;
+    const { node, readKernel, clock } = this.#options;
     const kernel = readKernel();
     return (
       vip.holder?.node === node ||
+      drainingHolders(vip.holder, clock.wallMs()).some((previous) => previous.node === node) ||
       matchesSelector(vip.l2.nodeSelector, this.#labels) ||
       isAnsweredByKernel(vip, kernel) ||
       isAnsweredByProxyArp(vip, kernel)

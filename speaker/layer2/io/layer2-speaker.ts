@@ -8,10 +8,12 @@
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
+import { nextPreviousHolders } from "../../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
+import type { Link } from "../../sockets/link.ts";
 import type { Effect } from "../election/types.ts";
 import type { FromWorker, ToWorker } from "../frames/messages.ts";
 import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
@@ -23,7 +25,7 @@ import { EventWriter } from "./event-writer.ts";
 import { KernelReader } from "./host/kernel-reader.ts";
 import { WirelessWarning } from "./host/wireless-warning.ts";
 import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals } from "./metrics.ts";
-import { readRecord, writeCondition, writeRecord } from "./record-api.ts";
+import { type CompareAndSet, readRecord, writeCondition, writeRecord } from "./record-api.ts";
 import { Runner } from "./runner.ts";
 import { failoverDurationMs, StateReporter } from "./state-reporter.ts";
 
@@ -66,6 +68,10 @@ export interface Layer2SpeakerOptions {
   readonly relistIfStale: (all: boolean) => void;
   /** Called once the informers have synced and the interfaces are known. The heartbeat may then acquire the Lease. */
   readonly onReady: () => void;
+  /** Called after each step of the main loop, when its effects have been started. */
+  readonly onStep?: () => void;
+  /** How long a holder stays in the record's `previous` after it lost the address. If absent, the list is not written. */
+  readonly connectionDrainMs?: number | undefined;
 }
 
 /** Writes of conditions and events have their own, lower concurrency limit, separate from that of holder records. */
@@ -111,7 +117,7 @@ export class Layer2Speaker {
       ...(options.scheduler === undefined ? {} : { scheduler: options.scheduler }),
       onStep: (state) => this.#afterStep(state),
       executors: {
-        "compare-and-set": (effect) => this.#compareAndSet(effect),
+        "compare-and-set": (effect) => this.#compareAndSet(this.#withPreviousHolders(effect)),
         read: (effect) => this.#readRecord(effect.name, effect.id),
         condition: (effect) => this.#writeCondition(effect),
         "started-announcing": (effect, state) => this.#reportMove(effect, state),
@@ -134,6 +140,11 @@ export class Layer2Speaker {
 
   get state(): SpeakerState {
     return this.#runner.state;
+  }
+
+  /** All of the node's links, including those that cannot announce. */
+  get links(): readonly Link[] {
+    return this.#kernel.links;
   }
 
   post(input: SpeakerInput): void {
@@ -243,7 +254,16 @@ export class Layer2Speaker {
     if (!this.#isShuttingDown) void this.#onForcedExit();
   }
 
-  #compareAndSet(effect: Extract<Effect, { type: "compare-and-set" }>): void {
+  /** The list is written together with the holder, so that no node sees a new holder without its predecessor. */
+  #withPreviousHolders(effect: CompareAndSet): CompareAndSet {
+    const { connectionDrainMs, clock } = this.#options;
+    if (connectionDrainMs === undefined) return effect;
+    const current = this.state.addresses.get(effect.name)?.record;
+    const previous = nextPreviousHolders(current, effect.holder, clock.wallMs(), connectionDrainMs);
+    return previous.length === 0 ? effect : { ...effect, holder: { ...effect.holder, previous } };
+  }
+
+  #compareAndSet(effect: CompareAndSet): void {
     const { api, clock, log } = this.#options;
     this.#recordLimiter.run(`write ${effect.name}`, async () => {
       const { result, error } = await writeRecord(api, effect, new Date(clock.wallMs()).toISOString());
@@ -313,6 +333,7 @@ export class Layer2Speaker {
     this.#stateReporter.update(state);
     this.#candidateLog.update(state);
     this.#wireless.update(state.listening.interfaces);
+    this.#options.onStep?.();
     if (this.#ready || !state.synced || !state.linksLoaded) return;
     this.#ready = true;
     this.#options.onReady();

@@ -13,7 +13,7 @@ import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Effect, ReadResult, WriteResult } from "../election/types.ts";
 
 /** The decision logic of the speaker (Berth's per-node process) does no I/O. It requests I/O by returning "effects". */
-type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
+export type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 
 /**

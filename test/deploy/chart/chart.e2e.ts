@@ -15,6 +15,8 @@ import { chartPath, type Helm, prepareHelm } from "../../lab/addons/helm.ts";
 
 type Objects = Readonly<Record<string, unknown>>;
 
+const NET_ADMIN = "speaker container.securityContext.capabilities.add.1: NET_ADMIN";
+
 /**
  * How each value changes the plain manifest; `gone` marks a removal. PROGRAM stands for either program where both have
  * the value.
@@ -72,6 +74,9 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "speaker.announceEvery=86400": ["speaker env.BERTH_ANNOUNCE_EVERY: 86400"],
   "speaker.metricsPort=7474": ["speaker env.BERTH_HEALTH_PORT: 7474"],
   "speaker.strictExcludeLabel=true": ["speaker env.BERTH_STRICT_EXCLUDE_LABEL: true"],
+  "speaker.keepConnections=true": ["speaker env.BERTH_KEEP_CONNECTIONS: true", NET_ADMIN],
+  "speaker.connectionDrainSeconds=604800": ["speaker env.BERTH_CONNECTION_DRAIN_SECONDS: 604800"],
+  "speaker.answerPing=true": ["speaker env.BERTH_ANSWER_PING: true", NET_ADMIN],
   "PROGRAM.logLevel=debug": ["PROGRAM env.BERTH_LOG_LEVEL: debug"],
   "PROGRAM.resources.limits.memory=1Gi": ["PROGRAM container.resources.limits.memory: 1Gi"],
   "PROGRAM.nodeSelector.rack=a": ["PROGRAM pod.nodeSelector.rack: a"],

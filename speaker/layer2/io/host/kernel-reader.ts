@@ -33,6 +33,10 @@ export class KernelReader {
     this.#post = post;
   }
 
+  get links(): readonly Link[] {
+    return this.#links ?? [];
+  }
+
   /**
    * Takes a new list of network links from the worker thread, which gets them from rtnetlink. Adds routes, route
    * metrics, gateways and proxy ARP settings, and posts the result in place of the worker's original "links" message.

@@ -16,10 +16,10 @@ const node = (name: string, labels = {}): Json => ({ metadata: meta(name, { labe
 const lease = (name: string, annotations = {}): Json => ({
   metadata: meta(`berth-speaker-${name}`, { namespace: "berth", annotations }),
 });
-const vip = (matchLabels: Record<string, string>, holder = "n2"): Json => ({
+const vip = (matchLabels: Record<string, string>, holder = "n2", previous: Json = []): Json => ({
   metadata: meta("vip"),
   spec: { address: ADDRESS, pool: "pool", services: [], l2: { nodeSelector: { matchLabels } } },
-  status: { holder: { node: holder, epoch: 1 } },
+  status: { holder: { node: holder, epoch: 1, previous } },
 });
 const EDGE = { edge: "yes" };
 
@@ -30,6 +30,7 @@ async function start(annotations: Record<string, string>, firstVip = vip(EDGE)) 
   const kernel = { interfaces: [], local: new Map(), localRoutes: [], arpIgnore: new Map() };
   const membership = new Layer2Membership({
     node: "n1",
+    clock: time,
     log: silentLogger,
     post: (event) => {
       if (event.type === "virtual-ip") log.push(event.vip ? "+vip" : "-vip");
@@ -100,6 +101,11 @@ test.each([
   ["a selector matches its Node", "virtualips", () => vip({})],
   ["its Node matches a selector", "nodes", () => node("n1", EDGE)],
   ["a record names it", "virtualips", () => vip(EDGE, "n1")],
+  [
+    "connections are forwarded to it",
+    "virtualips",
+    () => vip(EDGE, "n2", [{ node: "n1", until: "2999-01-01T00:00:00Z" }]),
+  ],
 ])("a speaker joins when %s, and shows its Lease only when it is ready", async (_, resource, object) => {
   const speaker = await start(MAY_LEAVE);
   speaker.take();

@@ -1,0 +1,198 @@
+/**
+ * Keeps Berth's nftables tables in line with the cluster, and reports the features that do not work. It only observes
+ * the election, which never waits for it. Only the process that holds the node's Lease writes the tables, and it leaves
+ * them in place for the next one.
+ */
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Family } from "../../../lib/address/ip.ts";
+import type { KubeApi } from "../../../lib/kube/api.ts";
+import { apiPath } from "../../../lib/kube/path.ts";
+import type { NftablesFeature, NftablesReport } from "../../../lib/model/nftables-report.ts";
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { ProxyPresence } from "../../eligibility/proxy-health.ts";
+import { buildEvent } from "../../event.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
+import type { Link } from "../../sockets/link.ts";
+import type { WatchEvent } from "../../watches.ts";
+import { planPing, type ServedAddress, toServedAddress } from "../addresses.ts";
+import { dataPlaneProblem, describeNftError } from "../problems.ts";
+import { type Layer2View, planHops } from "../rings.ts";
+import { renderCheck, type TablePlan } from "../rules.ts";
+import type { RunNft } from "./kernel.ts";
+import { featureWorking } from "./metrics.ts";
+import { Table } from "./table.ts";
+
+/** An update waits this long, so that the announcements of a failover go first and a burst of changes costs one run. */
+const MIN_DELAY_MS = 10;
+/** With thousands of addresses it waits longer, to leave the main thread to the election. */
+const DELAY_MS_PER_ADDRESS = 0.05;
+
+export interface HostState {
+  readonly links: readonly Link[];
+  readonly proxy: ProxyPresence;
+  readonly isTcpLoose: boolean;
+}
+
+export interface NftablesKeeperOptions {
+  /** Those that are turned on. */
+  readonly features: readonly NftablesFeature[];
+  readonly node: string;
+  readonly instance: string;
+  readonly podName: string;
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly runNft: RunNft;
+  readonly readLayer2: () => Layer2View;
+  readonly readHost: () => HostState;
+  /** Called with the serialised NftablesReport whenever it changes. */
+  readonly onReport: (report: string) => void;
+}
+
+export class NftablesKeeper {
+  readonly #options: NftablesKeeperOptions;
+  readonly #tables: ReadonlyMap<Family, Table>;
+  /** By VirtualIP name. */
+  readonly #served = new Map<string, ServedAddress>();
+  #lastView: readonly unknown[] = [];
+  #report: NftablesReport | undefined;
+  #holdsLease = false;
+  #isStale = false;
+  #isCheckDue = false;
+  #running: Promise<void> | undefined;
+
+  constructor(options: NftablesKeeperOptions) {
+    this.#options = options;
+    this.#tables = new Map(([4, 6] as const).map((family) => [family, new Table(options.runNft, options.clock)]));
+  }
+
+  onWatchEvent(event: WatchEvent): void {
+    if (event.type !== "virtual-ip") return;
+    const served = event.vip && toServedAddress(event.vip);
+    if (served === undefined) this.#served.delete(event.name);
+    else this.#served.set(event.name, served);
+    void this.#requestUpdate();
+  }
+
+  /** A process acquires the Lease only after its watches have synced. */
+  onHeartbeatEvent({ type }: HeartbeatEvent): void {
+    if (type !== "acting" && type !== "handed-over" && type !== "lost") return;
+    this.#holdsLease = type === "acting";
+    void this.#requestUpdate();
+  }
+
+  onLayer2Step(): void {
+    const { interfaces, placements, peers, verdicts } = this.#options.readLayer2();
+    const view = [interfaces, placements, peers, verdicts];
+    if (view.some((part, index) => part !== this.#lastView[index])) void this.#requestUpdate();
+    this.#lastView = view;
+  }
+
+  /**
+   * Call it every few seconds, to end forwarding on time, renew the tables, and restore them after a firewall reload.
+   * Resolves when the tables are up to date.
+   */
+  poll(): Promise<void> {
+    this.#isCheckDue = true;
+    return this.#requestUpdate();
+  }
+
+  #requestUpdate(): Promise<void> {
+    if (!this.#holdsLease) return Promise.resolve();
+    this.#isStale = true;
+    this.#running ??= this.#updateWhileStale();
+    return this.#running;
+  }
+
+  async #updateWhileStale(): Promise<void> {
+    while (this.#isStale) {
+      await sleep(MIN_DELAY_MS + this.#served.size * DELAY_MS_PER_ADDRESS);
+      this.#isStale = false;
+      try {
+        if (this.#holdsLease) await this.#update();
+      } catch (thrown) {
+        this.#options.log.error({ error: BerthError.from(thrown) }, "Failed to update nftables rules");
+      }
+    }
+    this.#running = undefined;
+  }
+
+  async #update(): Promise<void> {
+    if (this.#isCheckDue) await this.#findMissingTables();
+    const host = this.#options.readHost();
+    const unsuitable = dataPlaneProblem(host.proxy, host.links);
+    const features = this.#options.features.filter((name) => name !== "keepConnections" || unsuitable === undefined);
+    for (const [family, table] of this.#tables) {
+      const served = [...this.#served.values()].filter((address) => address.family === family);
+      // The IPv4 table is written even without addresses, so that a problem shows before the first Service exists.
+      if (family === 4 || served.length > 0 || table.exists)
+        await table.write(this.#plan(family, served, host), features);
+    }
+    this.#publishReport(host.proxy, unsuitable);
+  }
+
+  async #findMissingTables(): Promise<void> {
+    const { runNft, log } = this.#options;
+    this.#isCheckDue = false;
+    for (const [family, table] of this.#tables) {
+      if (!table.exists || (await runNft(renderCheck(family))).ok) continue;
+      log.warn({ family }, "Restoring an nftables table that is missing");
+      table.markMissing();
+    }
+  }
+
+  #plan(family: Family, served: readonly ServedAddress[], { links, isTcpLoose }: HostState): TablePlan {
+    const { readLayer2, clock } = this.#options;
+    const view = readLayer2();
+    const hops = planHops(served, view, links, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
+    const interfaceIndexes = view.interfaces.flatMap(
+      ({ name }) => links.find((link) => link.name === name)?.index ?? [],
+    );
+    return {
+      family,
+      addresses: served.map(({ address }) => address),
+      keepConnections: { hops, interfaceIndexes, isTcpLoose },
+      answerPing: planPing(family, served, links),
+    };
+  }
+
+  #publishReport(proxy: ProxyPresence, unsuitable: string | undefined): void {
+    const { features, instance, onReport } = this.#options;
+    const [working, problems]: [string[], string[]] = [[], []];
+    for (const feature of features) {
+      const needsProxy = feature === "keepConnections";
+      const error = this.#tables.get(4)?.errorOf(feature) ?? this.#tables.get(6)?.errorOf(feature);
+      const cause = (needsProxy ? unsuitable : undefined) ?? (error && describeNftError(feature, error));
+      const isWorking = cause === undefined && (!needsProxy || proxy === "present");
+      featureWorking.set({ feature }, Number(isWorking));
+      if (isWorking) working.push(feature);
+      if (cause === undefined) continue;
+      const problem = `${feature} does not work: ${cause}`;
+      problems.push(problem);
+      if (!this.#report?.problems.includes(problem)) void this.#warn(problem, error);
+    }
+    const report = { instance, working, problems };
+    if (JSON.stringify(report) !== JSON.stringify(this.#report)) onReport(JSON.stringify(report));
+    this.#report = report;
+  }
+
+  /** Logs the problem, and emits an event about the Node. */
+  async #warn(note: string, nftError: string | undefined): Promise<void> {
+    const { api, clock, log, node, podName } = this.#options;
+    const reason = "NftablesUnavailable";
+    log.warn({ reason, error: nftError }, note);
+    // `kubectl describe node` shows the events that have the Node's name in place of its UID, as the kubelet's do.
+    const subject = { namespace: "default", regarding: { apiVersion: "v1", kind: "Node", name: node, uid: node } };
+    const stamp = { nowText: new Date(clock.wallMs()).toISOString(), instance: podName || node, serial: randomUUID() };
+    const content = { type: "Warning", reason, action: "Announce", note } as const;
+    const { namespace, body } = buildEvent(`berth-nftables.${stamp.serial}`, subject, content, stamp);
+    try {
+      await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
+    } catch (thrown) {
+      log.debug({ error: BerthError.from(thrown).message }, "Failed to write event");
+    }
+  }
+}

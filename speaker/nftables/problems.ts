@@ -1,0 +1,32 @@
+/** Explains why a feature that needs nftables does not work on this node. Each text names the cause and the remedy. */
+import type { NftablesFeature } from "../../lib/model/nftables-report.ts";
+import type { ProxyPresence } from "../eligibility/proxy-health.ts";
+import type { Link } from "../sockets/link.ts";
+
+const KERNEL_MODULES: Readonly<Record<NftablesFeature, string>> = {
+  keepConnections: "nft_ct, nft_dup_ipv4 and nft_dup_ipv6",
+  answerPing: "nft_nat and nft_chain_nat",
+};
+
+/** keepConnections relies on conntrack knowing each Service connection. Undefined if the data plane is suitable. */
+export function dataPlaneProblem(proxy: ProxyPresence, links: readonly Link[]): string | undefined {
+  const requirement = "it needs kube-proxy in iptables or nftables mode";
+  if (links.some(({ name }) => name === "kube-ipvs0"))
+    return `${requirement}, but the interface kube-ipvs0 shows that this node uses IPVS. Change the mode, or turn the setting off`;
+  if (proxy !== "absent") return undefined;
+  return `${requirement}, but nothing listens on kube-proxy's health port 10256. If Cilium or another plugin replaces kube-proxy, turn the setting off`;
+}
+
+/** @param error What `nft` printed, or why it could not be run. */
+export function describeNftError(feature: NftablesFeature, error: string): string {
+  if (/\bENOENT\b/.test(error)) return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker";
+  if (/Operation not permitted/.test(error))
+    return "the speaker lacks the NET_ADMIN capability. Add it to the container's securityContext";
+  const firstLine = error
+    .trim()
+    .split("\n")[0]
+    ?.replace(/^.*Error: /, "");
+  if (/No such file or directory|not supported/.test(error))
+    return `the kernel rejected the rules (${firstLine}). Load the modules ${KERNEL_MODULES[feature]}, or turn the setting off if the kernel lacks them`;
+  return `nft failed (${firstLine}). See the speaker's log`;
+}

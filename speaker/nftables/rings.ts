@@ -1,0 +1,91 @@
+/**
+ * Finds the next node in each address's ring: its holder and its living previous holders, in the order of their names.
+ * Nodes outside the ring point into it too. They then already have the right rules when the address moves to them, so a
+ * move needs no coordination.
+ */
+import type { SpeakerInterface } from "../../lib/model/speaker-interface.ts";
+import { drainingHolders } from "../../lib/model/virtual-ip.ts";
+import type { PeersState } from "../lease/peer-leases.ts";
+import type { Link } from "../sockets/link.ts";
+import type { ServedAddress } from "./addresses.ts";
+import type { Hop } from "./rules.ts";
+
+/** A node whose speaker has exited still forwards traffic. It counts as alive for long enough to replace the pod. */
+const RESTART_GRACE_MS = 30_000;
+
+type OwnInterface = Pick<SpeakerInterface, "name" | "subnets">;
+
+/** The parts of the layer 2 main loop's state that decide the rings. */
+export interface Layer2View {
+  readonly node: string;
+  readonly interfaces: readonly OwnInterface[];
+  /** By VirtualIP name, this node's interfaces that may announce the address. */
+  readonly placements: ReadonlyMap<
+    string,
+    { readonly eligibility: { readonly usable: readonly { readonly interface: string }[] } }
+  >;
+  readonly peers: ReadonlyMap<string, { readonly lease: "fresh" | "expired" | "released" | "none" }>;
+  readonly peerLeases: PeersState;
+  /** The failure detector's findings. */
+  readonly verdicts: ReadonlyMap<
+    string,
+    { readonly node: string; readonly kind: string; readonly actionable: boolean }
+  >;
+}
+
+export interface Now {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+/** All of `served` must have the same IP family. */
+export function planHops(
+  served: readonly ServedAddress[],
+  view: Layer2View,
+  links: readonly Link[],
+  now: Now,
+): readonly Hop[] {
+  const living = interfacesOfLivingPeers(view, now.monotonicMs);
+  const indexes = new Map(links.map(({ name, index }) => [name, index]));
+  const hops = new Map<string, Hop & { readonly addresses: string[] }>();
+  for (const { name, address, family, holder } of served) {
+    const members = new Set([holder?.node ?? "", ...drainingHolders(holder, now.wallMs).map(({ node }) => node)]);
+    for (const usable of view.placements.get(name)?.eligibility.usable ?? []) {
+      const own = view.interfaces.find((iface) => iface.name === usable.interface);
+      const interfaceIndex = indexes.get(usable.interface);
+      if (own === undefined || interfaceIndex === undefined) continue;
+      const others = [...members].sort().flatMap((node) => {
+        const iface = findOnSameSegment(own, living.get(node) ?? []);
+        const nodeAddress = family === 4 ? iface?.address4 : iface?.linkLocal;
+        return nodeAddress ? [{ node, nodeAddress }] : [];
+      });
+      const nextNode = (others.find(({ node }) => node > view.node) ?? others[0])?.nodeAddress;
+      if (nextNode === undefined) continue;
+      const hop = { interfaceIndex, nextNode, ringSize: others.length + Number(members.has(view.node)) };
+      hops.getOrInsertComputed(JSON.stringify(hop), () => ({ ...hop, addresses: [] })).addresses.push(address);
+    }
+  }
+  return [...hops.values()];
+}
+
+/** Packets that were passed to a dead node would be lost, so its clients would hang instead of being reset. */
+function interfacesOfLivingPeers(view: Layer2View, now: number): ReadonlyMap<string, readonly SpeakerInterface[]> {
+  const living = new Map<string, readonly SpeakerInterface[]>();
+  for (const [node, { lease, changedMs }] of view.peerLeases.peers) {
+    const status = view.peers.get(node)?.lease;
+    if (status === "fresh" || (status === "released" && now - changedMs < RESTART_GRACE_MS))
+      living.set(node, lease.nodeInfo.interfaces);
+  }
+  for (const { node, kind, actionable } of view.verdicts.values())
+    if (kind === "gone" && actionable) living.delete(node);
+  return living;
+}
+
+/** Interfaces without a common subnet are named by the pool, so nodes are assumed to name them alike. */
+function findOnSameSegment(own: OwnInterface, interfaces: readonly SpeakerInterface[]): SpeakerInterface | undefined {
+  const connected = interfaces.filter(({ carrier }) => carrier);
+  return (
+    connected.find(({ subnets }) => subnets.some((subnet) => own.subnets.includes(subnet))) ??
+    connected.find(({ name }) => name === own.name)
+  );
+}

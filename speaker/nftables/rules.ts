@@ -1,0 +1,167 @@
+/**
+ * Renders Berth's nftables table for one IP family, as a script for `nft -f`. The script contains only numbers and IP
+ * addresses, and no interface name or other text of a user.
+ *
+ * An address's "ring" is its holder and its previous holders. A TCP packet that conntrack does not know is passed round
+ * the ring until it reaches the node that knows it, which replies to the client directly. The packet's TTL counts the
+ * remaining steps, so no loop lasts. If no node knows the packet, the last one treats it as it would without the table.
+ */
+import type { Family } from "../../lib/address/ip.ts";
+
+const TABLE_NAME = "berth";
+/** Every rule applies only to the addresses in the set `live`, which expire unless a speaker rewrites the table. */
+export const LIVE_SECONDS = 600;
+/** A packet is not passed on once its TTL has fallen to this value. */
+const LAST_TTL = 16;
+/** A packet with a higher TTL comes from a client. The gap to LAST_TTL limits the size of a ring. */
+const MAX_RING_TTL = 32;
+
+/** Where this node passes the unknown packets for some addresses. */
+export interface Hop {
+  readonly addresses: readonly string[];
+  readonly interfaceIndex: number;
+  /** The address of the next node in the ring. */
+  readonly nextNode: string;
+  readonly ringSize: number;
+}
+
+export interface KeepConnectionsPlan {
+  readonly hops: readonly Hop[];
+  /** The interfaces on which clients' packets may arrive. */
+  readonly interfaceIndexes: readonly number[];
+  /** The sysctl nf_conntrack_tcp_loose is set, so conntrack picks up connections that it did not see start. */
+  readonly isTcpLoose: boolean;
+}
+
+export interface PingPlan {
+  /** One of this node's own addresses, for which the kernel replies. */
+  readonly nodeAddress: string;
+  /** The addresses that reply only to some sources. Each source is a range, `first-last`, and none overlap. */
+  readonly restrictions: readonly { readonly addresses: readonly string[]; readonly sources: readonly string[] }[];
+}
+
+export interface TablePlan {
+  readonly family: Family;
+  readonly addresses: readonly string[];
+  readonly keepConnections?: KeepConnectionsPlan | undefined;
+  readonly answerPing?: PingPlan | undefined;
+}
+
+const SYNTAX = {
+  4: {
+    ip: "ip",
+    type: "ipv4_addr",
+    ttl: "ip ttl",
+    icmp: "icmp",
+    mtuError: "destination-unreachable",
+    loopback: "127.0.0.1",
+  },
+  6: { ip: "ip6", type: "ipv6_addr", ttl: "ip6 hoplimit", icmp: "icmpv6", mtuError: "packet-too-big", loopback: "::1" },
+} as const;
+type Syntax = (typeof SYNTAX)[Family];
+
+/**
+ * A command that fails if the table is missing. Every script ends with it, because nft then reads only this table from
+ * the kernel. Otherwise nft 1.0.6 reads all tables, and crashes on any set that the node's nft 1.1.3 or later created.
+ */
+export function renderCheck(family: Family): string {
+  return `list chain ${SYNTAX[family].ip} ${TABLE_NAME} empty\n`;
+}
+
+/**
+ * The script flushes and refills the table in one transaction. If it deleted the table instead, the hooks would be
+ * missing for a moment, and one packet that slips through can break its connection. A flush keeps chains and named
+ * sets, so their names are fixed.
+ */
+export function renderTable({ family, addresses, keepConnections, answerPing }: TablePlan): string {
+  const syntax = SYNTAX[family];
+  const table = `table ${syntax.ip} ${TABLE_NAME}`;
+  const live = `${syntax.ip} ${TABLE_NAME} live`;
+  return [
+    `add ${table}`,
+    `flush ${table}`,
+    `add set ${live} { type ${syntax.type}; flags timeout; timeout ${LIVE_SECONDS}s; }`,
+    `flush set ${live}`,
+    ...(addresses.length === 0 ? [] : [`add element ${live} ${setOf(addresses)}`]),
+    `${table} {`,
+    ...(keepConnections === undefined ? [] : keepConnectionsChains(syntax, keepConnections)),
+    ...(answerPing === undefined ? [] : pingChains(syntax, answerPing)),
+    ...chain("empty", []),
+    "}",
+    renderCheck(family),
+  ].join("\n");
+}
+
+function keepConnectionsChains(syntax: Syntax, plan: KeepConnectionsPlan): readonly string[] {
+  const { ip, ttl, icmp, mtuError, loopback } = syntax;
+  const passOn = ({ addresses, interfaceIndex, nextNode, ringSize }: Hop): readonly string[] => {
+    const match = `iif ${interfaceIndex} ${ip} daddr ${setOf(addresses)}`;
+    return [
+      `${match} ${ttl} > ${MAX_RING_TTL} ${ttl} set ${LAST_TTL + ringSize}`,
+      `${match} ${ttl} > ${LAST_TTL} counter dup to ${literal(nextNode)} device ${interfaceIndex} drop`,
+    ];
+  };
+  return [
+    // No rule jumps here. The chain reveals a kernel without `dup` before the first move does.
+    ...chain("check_dup", [`dup to ${loopback} device 1`]),
+    ...chain("pass_on", plan.hops.flatMap(passOn)),
+    // After the conntrack lookup (-200), and before kube-proxy.
+    ...chain("unknown_packets", [
+      "type filter hook prerouting priority -190;",
+      "ct status confirmed accept",
+      `${ip} daddr != @live accept`,
+      "meta pkttype != host accept",
+      "tcp flags & (syn | ack) == syn accept",
+      // With tcp_loose, an unknown connection's data is NEW, so an INVALID segment is a stray one of a known connection.
+      // If it were passed on, another node would pick the connection up. Without tcp_loose, unknown data is INVALID too.
+      ...(plan.isTcpLoose ? ["ct state invalid tcp flags & (syn | fin | rst) == 0 accept"] : []),
+      "meta l4proto tcp goto pass_on",
+      `${icmp} type ${mtuError} goto pass_on`,
+    ]),
+    // After kube-proxy's translation (-100). In a rollout, the address can arrive up to a second before kube-proxy has
+    // rules for the new pod. The previous holder's pod takes the new connections meanwhile.
+    ...chain("untranslated_syn", [
+      "type filter hook prerouting priority -90;",
+      `tcp flags & (syn | ack) == syn ${ip} daddr @live meta pkttype host goto pass_on`,
+    ]),
+    // A packet that no node's kube-proxy translates would be routed back out. Its conntrack entry would keep kube-proxy
+    // from translating the client's retries.
+    ...chain("untranslated_packets", [
+      "type filter hook forward priority 10;",
+      `${ip} daddr != @live accept`,
+      ...plan.interfaceIndexes.map((index) => `iif ${index} oif ${index} drop`),
+    ]),
+  ];
+}
+
+function pingChains({ ip, icmp }: Syntax, { nodeAddress, restrictions }: PingPlan): readonly string[] {
+  const hook = (name: string): readonly string[] =>
+    chain(`ping_${name}`, [
+      `type nat hook ${name} priority -101;`,
+      `${icmp} type echo-request ${ip} daddr @live goto ping`,
+    ]);
+  return [
+    ...chain("ping", [
+      ...restrictions.map(
+        ({ addresses, sources }) => `${ip} daddr ${setOf(addresses)} ${ip} saddr != ${setOf(sources)} drop`,
+      ),
+      `dnat to ${literal(nodeAddress)}`,
+    ]),
+    ...hook("prerouting"),
+    ...hook("output"),
+  ];
+}
+
+function chain(name: string, rules: readonly string[]): readonly string[] {
+  return [`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), "  }"];
+}
+
+function setOf(elements: readonly string[]): string {
+  return `{ ${elements.map(literal).join(", ")} }`;
+}
+
+/** The callers have parsed every address. This check keeps a mistake there from becoming a way to inject rules. */
+function literal(text: string): string {
+  if (!/^[0-9a-f.:-]+$/.test(text)) throw new RangeError(`${JSON.stringify(text)} is not an IP address or range`);
+  return text;
+}

@@ -1,0 +1,116 @@
+/** The keeper of Berth's tables, with a scripted `nft`. */
+import { expect, test } from "@jest/globals";
+import type { NftablesReport } from "../../../lib/model/nftables-report.ts";
+import { silentLogger } from "../../../lib/runtime/log.ts";
+import { fail, ok } from "../../../lib/runtime/result.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
+import { type HostState, NftablesKeeper } from "../../../speaker/nftables/io/keeper.ts";
+import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
+import { LINKS, link, viewOf, vip } from "./fixtures.ts";
+
+const ACTING = { type: "acting" } as HeartbeatEvent;
+const NO_MODULE = "/dev/stdin:8:5-29: Error: Could not process rule: No such file or directory\n    dup to 127.0.0.1\n";
+const BOTH = ["keepConnections", "answerPing"] as const;
+
+function setUp(host: Partial<HostState> = {}) {
+  const [api, time] = [new FakeApi(), new FakeTime()];
+  const kernel = { table: "", writes: 0, reject: (_script: string): string | undefined => undefined };
+  const reports: NftablesReport[] = [];
+  const keeper = new NftablesKeeper({
+    ...{ features: BOTH, node: "n2", instance: "pod/1", podName: "pod", api, clock: time, log: silentLogger },
+    runNft: async (script) => {
+      if (script.startsWith("list")) return kernel.table === "" ? fail("Error: No such file or directory") : ok("");
+      kernel.writes += 1;
+      const error = kernel.reject(script);
+      if (error === undefined) kernel.table = script;
+      return error === undefined ? ok("") : fail(error);
+    },
+    readLayer2: () => viewOf("n2"),
+    readHost: () => ({ links: LINKS, proxy: "present", isTcpLoose: true, ...host }),
+    onReport: (report) => reports.push(JSON.parse(report)),
+  });
+  keeper.onWatchEvent({ type: "virtual-ip", name: "vip", vip: vip("10.0.0.200") });
+  const start = (): Promise<void> => {
+    keeper.onHeartbeatEvent(ACTING);
+    return keeper.poll();
+  };
+  const after = async (ms: number): Promise<void> => {
+    await time.advance(ms);
+    await keeper.poll();
+  };
+  return { keeper, kernel, reports, api, start, after };
+}
+
+test("only the process that holds the Lease writes, and it leaves its rules in place", async () => {
+  const { keeper, kernel, reports, start, after } = setUp();
+  await after(0);
+  expect(kernel.writes).toBe(0);
+  await start();
+  expect(reports).toEqual([{ instance: "pod/1", working: BOTH, problems: [] }]);
+  keeper.onHeartbeatEvent({ type: "handed-over" } as HeartbeatEvent);
+  await after(600_000);
+  expect([kernel.writes, kernel.table]).toEqual([1, expect.stringContaining("dup to 10.0.0.1 device 7")]);
+});
+
+test("unchanged rules are written again only to renew them, or if the table was deleted", async () => {
+  const { kernel, start, after } = setUp();
+  await start();
+  await after(119_000);
+  expect(kernel.writes).toBe(1);
+  await after(1_000);
+  expect(kernel.writes).toBe(2);
+  kernel.table = "";
+  await after(0);
+  expect(kernel.table).toContain("dup to 10.0.0.1");
+});
+
+test("a kernel without dup still replies to ping, gets one event, and is tried again after 30 s", async () => {
+  const { kernel, reports, api, start, after } = setUp();
+  kernel.reject = (script) => (script.includes("dup") ? NO_MODULE : undefined);
+  await start();
+  const note = expect.stringMatching(/^keepConnections does not work: .*No such file.*nft_dup_ipv4/);
+  expect([kernel.table, reports]).toEqual([
+    expect.stringContaining("dnat to 10.0.0.9"),
+    [{ instance: "pod/1", working: ["answerPing"], problems: [note] }],
+  ]);
+  await after(30_000);
+  expect(api.calls.map(({ body }) => body)).toMatchObject([
+    { reason: "NftablesUnavailable", regarding: { kind: "Node", name: "n2" }, note },
+  ]);
+  const writes = kernel.writes;
+  kernel.reject = () => undefined;
+  await after(29_000);
+  expect(kernel.writes).toBe(writes);
+  await after(1_000);
+  expect(reports.slice(1)).toEqual([{ instance: "pod/1", working: BOTH, problems: [] }]);
+});
+
+test.each([
+  ["Error: Could not process rule: Operation not permitted", "lacks the NET_ADMIN capability"],
+  ["spawn nft ENOENT", "the image has no nft program"],
+  ["ended by SIGKILL", "nft failed (ended by SIGKILL)"],
+])("'%s' is reported for both features, and not retried at every poll", async (error, cause) => {
+  const { kernel, reports, start, after } = setUp();
+  kernel.reject = () => error;
+  await start();
+  const writes = kernel.writes;
+  await after(5_000);
+  expect(kernel.writes).toBe(writes);
+  expect(reports).toMatchObject([{ working: [], problems: BOTH.map(() => expect.stringContaining(cause)) }]);
+});
+
+test.each([
+  [{ proxy: "absent" }, "If Cilium or another plugin replaces kube-proxy"],
+  [{ links: [...LINKS, link(9, "kube-ipvs0")] }, "this node uses IPVS"],
+] as const)("an unsuitable data plane gets only the rules for ping: %#", async (host, cause) => {
+  const { kernel, reports, start } = setUp(host);
+  await start();
+  expect(kernel.table).not.toMatch(/dup|hook forward/);
+  expect(reports).toMatchObject([{ working: ["answerPing"], problems: [expect.stringContaining(cause)] }]);
+});
+
+test("the rules stay while kube-proxy restarts", async () => {
+  const { kernel, reports, start } = setUp({ proxy: "unknown" });
+  await start();
+  expect([kernel.table, reports[0]?.problems]).toEqual([expect.stringContaining("dup to 10.0.0.1"), []]);
+});
