@@ -1,5 +1,6 @@
 /** Declares the commands that change the cluster. */
 import { type Command, Option } from "commander";
+import { rebalance } from "../io/rebalance.ts";
 import type { OpenSession } from "../io/session.ts";
 import { DRY_RUN_MODES, type WriteSession } from "../io/speaker-requests.ts";
 import { printLine } from "../io/terminal.ts";
@@ -34,6 +35,12 @@ export function addWriteCommands(program: Command, openSession: OpenSession): vo
     .argument("<node>")
     .description("Allow a drained node to announce addresses again")
     .action(async (node: string, options: WriteOptions) => undrainNode(await open(options), node, printLine));
+
+  addWriteCommand(program, "rebalance")
+    .description(
+      "Spread the layer 2 addresses evenly over their eligible nodes, for example after nodes were drained in turn",
+    )
+    .action(async (options: WriteOptions) => rebalance(await open(options), printLine));
 
   addWriteCommand(program, "pin")
     .option("-A, --all-namespaces", "Pin Services in all namespaces")

@@ -45,7 +45,7 @@ export type PrintLine = (line: string) => void;
 const RENUMBER_TIMEOUT_MS = 60_000;
 
 /** What kubectl appends to the report of a change. */
-const DRY_RUN_SUFFIXES = { none: "", client: " (dry run)", server: " (server dry run)" } as const;
+export const DRY_RUN_SUFFIXES = { none: "", client: " (dry run)", server: " (server dry run)" } as const;
 
 export async function moveAddresses(
   session: WriteSession,
@@ -251,7 +251,7 @@ function renumberValue({ ipFamilies }: Service, families: readonly Family[]): st
     : currentTimestamp();
 }
 
-function servicesUsing({ services }: Snapshot, vips: readonly VirtualIP[]): readonly Service[] {
+export function servicesUsing({ services }: Snapshot, vips: readonly VirtualIP[]): readonly Service[] {
   const keys = new Set(vips.flatMap((vip) => vip.services.map(serviceKey)));
   return services.filter(({ meta }) => keys.has(serviceKey(meta)));
 }
