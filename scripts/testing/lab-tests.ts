@@ -42,6 +42,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "bgp-routes": 50,
   "broken-update": 420,
   cli: 90,
+  connections: 330,
   diagnosis: 150,
   examples: 75,
   failover: 125,

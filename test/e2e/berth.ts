@@ -2,6 +2,7 @@
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
+import { NFTABLES_FEATURES, readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import { archivePath } from "../../scripts/image/names.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -11,6 +12,7 @@ import { manifest } from "./manifests.ts";
 
 export const berthNamespace = "berth-system";
 export const manifestPath = `${sourceDir}../../deploy/berth.yaml`;
+const nftablesPatchPath = `${sourceDir}../../deploy/optional/nftables-patch.yaml`;
 
 export interface Ingress {
   readonly ip: string;
@@ -79,11 +81,30 @@ export class Berth {
     return output.stdout;
   }
 
-  /** Loads the image, applies the manifest and waits until every pod is ready. Idempotent. */
+  /**
+   * Loads the image, applies the manifest and waits until every pod is ready. Idempotent. With BERTH_LAB_NFTABLES=true,
+   * any test or benchmark runs with keepConnections and answerPing.
+   */
   async install(): Promise<void> {
     await this.lab.loadImage(archivePath);
     await this.lab.apply(manifestPath);
+    await (process.env["BERTH_LAB_NFTABLES"] === "true" ? this.enableNftables() : this.ready());
+  }
+
+  /** Turns keepConnections and answerPing on as the manual says, and waits until they work on every node. */
+  async enableNftables(): Promise<void> {
+    await this.kubectl("-n", berthNamespace, "patch", "daemonset", "berth-speaker", "--patch-file", nftablesPatchPath);
     await this.ready();
+    const isWorking = async () => {
+      for (const { name } of this.lab.nodes) {
+        const lease = await this.speakerLease(name);
+        const report = lease && readNftablesReport(lease);
+        if (report?.working.length !== NFTABLES_FEATURES.length)
+          throw new Error(`${name}: ${report?.problems.join("; ")}`);
+      }
+      return true;
+    };
+    await this.lab.waitFor("the nftables rules on every node", isWorking);
   }
 
   async ready(): Promise<void> {

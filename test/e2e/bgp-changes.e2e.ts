@@ -6,7 +6,7 @@ import { failuresOf } from "../lab/network/spawned.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { ALL_NODES, BgpNetwork, bgpPeer, ROUTER_HOSTS } from "./bgp-network.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { backend, LINGER_S, namespace, pool, service } from "./manifests.ts";
 
 const ns = "bgp-changes";
 const routed = { namespace: ns, annotations: { "berth.dev/pool": "routed" }, families: "RequireDualStack" } as const;
@@ -171,7 +171,7 @@ test("with Local, the routes follow a pod from node to node, and wait for kube-p
   const kubectl = (...args: readonly string[]) => berth.kubectl("-n", ns, ...args);
   const podNode = () => kubectl("get", "pods", "-l", "app=local", "-o", "jsonpath={.items[*].spec.nodeName}");
   // The pods' anti-affinity puts each new pod on another node.
-  const deployment = backend("local", ALL_NODES, ns, { lingers: true }) as { spec: object };
+  const deployment = backend("local", ALL_NODES, ns, { lingerS: LINGER_S }) as { spec: object };
   await berth.apply(
     { ...deployment, spec: { ...deployment.spec, replicas: 1, strategy: { type: "RollingUpdate" } } },
     service("local", { ...routed, policy: "Local" }),

@@ -42,11 +42,8 @@ export function service(name: string, options: ServiceOptions = {}): object {
   };
 }
 
-/**
- * How long a lingering backend keeps serving after SIGTERM, in seconds. This is enough for every node to learn of its
- * deletion.
- */
-const LINGER_S = 5;
+/** A backend that keeps serving for this many seconds after SIGTERM outlasts every node's rules for it. */
+export const LINGER_S = 5;
 
 /** The lab's backend includes these in each reply. */
 const POD_IDENTITY = [
@@ -55,8 +52,8 @@ const POD_IDENTITY = [
 ];
 
 export interface BackendOptions {
-  /** Keep serving for a while after the pod is deleted, like a server with a preStop hook. */
-  readonly lingers?: boolean;
+  /** Keep serving for this many seconds after the pod is deleted, like a server with a preStop hook. */
+  readonly lingerS?: number;
   /** The CPU request, such as "250m". Without one, any busy loop on the node starves the pod. */
   readonly cpu?: string;
 }
@@ -66,7 +63,7 @@ export function backend(
   name: string,
   nodes: readonly string[],
   namespace = "default",
-  { lingers = false, cpu }: BackendOptions = {},
+  { lingerS = 0, cpu }: BackendOptions = {},
 ): object {
   const labels = { app: name };
   return {
@@ -80,7 +77,7 @@ export function backend(
       template: {
         metadata: { labels },
         spec: {
-          terminationGracePeriodSeconds: lingers ? 2 * LINGER_S : 1,
+          terminationGracePeriodSeconds: 2 * lingerS || 1,
           tolerations: [{ operator: "Exists" }],
           affinity: {
             nodeAffinity: {
@@ -102,7 +99,7 @@ export function backend(
               image: backendImage,
               imagePullPolicy: "Never",
               ...(cpu === undefined ? {} : { resources: { requests: { cpu } } }),
-              env: [...POD_IDENTITY, ...(lingers ? [{ name: "LINGER", value: `${LINGER_S}s` }] : [])],
+              env: [...POD_IDENTITY, ...(lingerS > 0 ? [{ name: "LINGER", value: `${lingerS}s` }] : [])],
               readinessProbe: { httpGet: { port: 8080 }, periodSeconds: 1 },
             },
           ],

@@ -47,7 +47,13 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
       pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && onlyNode("n2")) }),
       backend("web", ["n2", "n3"], ns),
       service("both", { ...options, annotations, families: "RequireDualStack" }),
-      service("local", { ...options, annotations, policy: "Local" }),
+      // The released CRDs drop the controller's copy of the source ranges.
+      service("local", {
+        ...options,
+        annotations,
+        policy: "Local",
+        spec: { loadBalancerSourceRanges: ["10.99.0.0/24"] },
+      }),
       service("http", { ...options, annotations: shares }),
       service("more", { ...options, annotations: shares, ports: [8080] }),
     );

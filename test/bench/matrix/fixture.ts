@@ -7,7 +7,7 @@
  * unresponsive speaker on a live node does not affect them.
  */
 import { type Berth, target } from "../../e2e/berth.ts";
-import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
+import { backend, LINGER_S, namespace, pool, service } from "../../e2e/manifests.ts";
 import { type ConnectClient, failuresOf } from "../../lab/network/spawned.ts";
 
 export const ns = "bench-failover";
@@ -16,7 +16,7 @@ export const VICTIM = "n3";
 const others = ["n1", "n2"] as const;
 const ATTEMPTS_MAX = 5;
 /** Keeps backend shutdown and CPU starvation from affecting the measurement of the path to the address. */
-const backendOptions = { lingers: true, cpu: "250m" };
+const backendOptions = { lingerS: LINGER_S, cpu: "250m" };
 const annotations = { "berth.dev/pool": ns };
 
 export const SERVICES = ["v4-cluster", "v4-local", "v6-cluster", "v6-local"] as const;

@@ -14,6 +14,7 @@ import { BACKEND, VersusFixture } from "./fixture.ts";
 import { measureIdle } from "./idle.ts";
 import { measureManyServices } from "./many-services.ts";
 import { measureCable, measureFirstReply } from "./one-service.ts";
+import { measurePlannedMove } from "./planned-move.ts";
 import { berthProduct, metallbProduct } from "./products.ts";
 import { type FigureName, type Figures, formatTable, ROWS } from "./table.ts";
 
@@ -23,12 +24,16 @@ interface Part {
 }
 
 const IDLE = "versus/idle";
-/** In order: the processes must be new for the idle figures, and a pulled cable disturbs their watches for a while. */
+/**
+ * In order: the processes must be new for the idle figures, a pulled cable disturbs their watches for a while, and the
+ * last part changes Berth's settings.
+ */
 const PARTS: readonly Part[] = [
   { names: [IDLE], measure: measureIdle },
   { names: ["versus/first-reply"], measure: measureFirstReply },
   { names: ["versus/create", "versus/delete"], measure: measureManyServices },
   { names: ["versus/cable"], measure: measureCable },
+  { names: ["versus/planned-move"], measure: measurePlannedMove },
 ];
 
 export const versusNames: readonly string[] = PARTS.flatMap(({ names }) => names);

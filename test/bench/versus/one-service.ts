@@ -42,7 +42,7 @@ export async function measureFirstReply(fixture: VersusFixture): Promise<Figures
 }
 
 /** Waits until exactly one node replies for the address, and returns its name. */
-function announcingNode({ berth, lab }: VersusFixture, address: string): Promise<string> {
+export function announcingNode({ berth, lab }: VersusFixture, address: string): Promise<string> {
   const probe = async () => {
     const macs = await berth.replyingMacs(address, "c2", 1);
     return macs.length === 1 ? lab.nodes.find(({ mac }) => mac === macs[0])?.name : undefined;

@@ -20,6 +20,8 @@ export interface Product {
   /** The API path of the large pool. Both products count its addresses in `status.assignedIPv4`. */
   readonly largePoolPath: string;
   install(berth: Berth): Promise<void>;
+  /** Turns on the product's setting for keeping connections across a move, if it has one. */
+  keepConnections?(berth: Berth): Promise<void>;
 }
 
 export const berthProduct: Product = {
@@ -35,6 +37,7 @@ export const berthProduct: Product = {
       pool(LARGE_POOL.name, [LARGE_RANGE], { autoAssign: false, l2: { interfaces: ["eth0"] } }),
     );
   },
+  keepConnections: (berth) => berth.enableNftables(),
 };
 
 export const metallbProduct: Product = {

@@ -19,6 +19,10 @@ export const ROWS = {
     unit: "ms",
     goal: { text: "the documented target", limit: () => 500 },
   },
+  "planned-move": {
+    title: "Of 200 open connections, those that survive a planned move (Berth: keepConnections)",
+    unit: "connections",
+  },
   "first-reply/arp": { title: "New Service: until its IP is announced", unit: "ms" },
   "first-reply/http": { title: "New Service: until its first HTTP response", unit: "ms" },
   create: { title: "500 new Services: until all are announced", unit: "s" },

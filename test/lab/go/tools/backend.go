@@ -44,9 +44,10 @@ func linger() (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
-// backend serves HTTP on 8080, and one JSON line per line (TCP) or datagram (UDP) on 9000, until SIGTERM.
+// backend serves HTTP on 8080, and one JSON line per line (TCP) or datagram (UDP) on 9000, until SIGTERM. It
+// discards what it receives on 9001.
 func backend() error {
-	failed := make(chan error, 4)
+	failed := make(chan error, 5)
 	wait, err := linger()
 	if err != nil {
 		return err
@@ -66,6 +67,11 @@ func backend() error {
 	if err != nil {
 		return err
 	}
+	discard, err := net.Listen("tcp", ":9001")
+	if err != nil {
+		return err
+	}
+	go func() { failed <- serveDiscard(discard) }()
 	go func() { failed <- serveLines(lines) }()
 	go func() { failed <- serveDatagrams(datagrams) }()
 	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(serveHTTP)}

@@ -23,8 +23,12 @@ func main() {
 		err = connect(os.Args[2:])
 	case "get":
 		err = get(os.Args[2:])
+	case "hold":
+		err = hold(os.Args[2:])
+	case "upload":
+		err = upload(os.Args[2:])
 	default:
-		err = fmt.Errorf("usage: tools pause|backend|connect|get [flags]")
+		err = fmt.Errorf("usage: tools pause|backend|connect|get|hold|upload [flags]")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,0 +1,29 @@
+/** What a planned move does to open connections. */
+import { target } from "../../e2e/berth.ts";
+import { HeldConnections } from "../../lab/network/held-connections.ts";
+import { CONNECTIONS } from "../connections/fixture.ts";
+import type { VersusFixture } from "./fixture.ts";
+import { announcingNode } from "./one-service.ts";
+import type { Figures } from "./table.ts";
+
+const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+const ports = [
+  { name: "http", port: 80, targetPort: 8080 },
+  { name: "lines", port: 9000 },
+];
+
+/** Both products move an address off a node that gets the exclude label. The node's pod keeps running. */
+export async function measurePlannedMove(fixture: VersusFixture): Promise<Figures> {
+  const { berth, lab, product } = fixture;
+  await product.keepConnections?.(berth);
+  return fixture.withService({ policy: "Local", spec: { ports } }, async (address) => {
+    const node = await announcingNode(fixture, address);
+    const held = await HeldConnections.open(lab, "c1", [target(address, 9000)], CONNECTIONS);
+    await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}=`);
+    const hasMoved = async () => (await announcingNode(fixture, address)) !== node || undefined;
+    await lab.waitFor(`${address} to leave ${node}`, hasMoved);
+    const { ok = 0 } = await held.finish();
+    await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}-`);
+    return { "planned-move": { samples: [ok] } };
+  });
+}
