@@ -31,15 +31,14 @@ function isAnnouncedByBerth(vip: VirtualIP): boolean {
 
 /**
  * The sources that may reach any of the address's Services. As with kube-proxy, a Service that lists no range of the
- * address's family is open to all.
+ * address's family is open to all. A range that cannot be parsed allows no source.
  */
 function allowedSources({ services }: VirtualIP, family: Family): readonly string[] | undefined {
-  const byService = services.map(({ sourceRanges = [] }) =>
-    sourceRanges
-      .map(parseCidr)
-      .flatMap((cidr) => (cidr.ok && cidr.value.address.family === family ? cidrRange(cidr.value) : [])),
-  );
-  return byService.some((ranges) => ranges.length === 0) ? undefined : outermost(byService.flat()).map(formatRange);
+  const isOfFamily = (range: string): boolean => range.includes(":") === (family === 6);
+  const byService = services.map(({ sourceRanges = [] }) => sourceRanges.filter(isOfFamily));
+  if (byService.some((ranges) => ranges.length === 0)) return undefined;
+  const cidrs = byService.flat().map(parseCidr);
+  return outermost(cidrs.flatMap((cidr) => (cidr.ok ? cidrRange(cidr.value) : []))).map(formatRange);
 }
 
 /** Drops each network that another one contains, because nft rejects overlapping ranges. */

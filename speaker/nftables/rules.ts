@@ -142,9 +142,10 @@ function pingChains({ ip, icmp }: Syntax, { nodeAddress, restrictions }: PingPla
     ]);
   return [
     ...chain("ping", [
-      ...restrictions.map(
-        ({ addresses, sources }) => `${ip} daddr ${setOf(addresses)} ${ip} saddr != ${setOf(sources)} drop`,
-      ),
+      ...restrictions.map(({ addresses, sources }) => {
+        const exceptions = sources.length === 0 ? "" : ` ${ip} saddr != ${setOf(sources)}`;
+        return `${ip} daddr ${setOf(addresses)}${exceptions} drop`;
+      }),
       `dnat to ${literal(nodeAddress)}`,
     ]),
     ...hook("prerouting"),

@@ -1,9 +1,19 @@
 /** Builds a release for this machine's architecture twice. platforms.e2e.ts covers the multi-platform image. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
+import { nativeRootFs } from "../../../scripts/image/names.ts";
 import { parsePlatforms } from "../../../scripts/image/platform.ts";
 import { run } from "../../../scripts/image/tools.ts";
 import { buildRelease } from "../../../scripts/release/build.ts";
@@ -38,6 +48,13 @@ test("contains every artefact, with its checksum", () => {
   expect(run(["sha256sum", "--check", "SHA256SUMS"], { cwd: dist })).toBe(
     files.map((file) => `${file}: OK\n`).join(""),
   );
+});
+
+test("the image has nft with its licence, and the SBOM lists its packages", () => {
+  for (const file of ["usr/local/bin/nft", "licenses/nftables", "licenses/common-licenses/GPL-2"])
+    expect([file, existsSync(join(nativeRootFs, file))]).toEqual([file, true]);
+  for (const name of ["nftables", "libnftables1", "libmnl0"])
+    expect(text("berth-1.2.3.cdx.json")).toMatch(RegExp(`pkg:deb/\\w+/${name}@`));
 });
 
 test("the manifests use the image names of the archive and of a registry", () => {

@@ -66,6 +66,7 @@ test.each([
   { services: [["10.1.0.0/24", "x }; flush ruleset"]], sources: ["10.1.0.0-10.1.0.255"] },
   { services: [["10.1.0.0/24"], []], sources: undefined },
   { services: [["fd00::/8"]], sources: undefined },
+  { services: [["010.0.0.0/8"]], sources: [] },
 ])("Services with the source ranges $services allow ping from $sources", ({ services, sources }) => {
   expect(toServedAddress(vip("10.0.0.200", { services }))?.sources).toEqual(sources);
 });
@@ -73,4 +74,9 @@ test.each([
 test("the kernel replies to ping from a global address of the node, if it has one", () => {
   expect([planPing(4, [], LINKS)?.nodeAddress, planPing(6, [], LINKS)?.nodeAddress]).toEqual(["10.0.0.9", "fd00::9"]);
   expect(planPing(6, [], [link(2, "eth0", "fe80::9")])).toBeUndefined();
+});
+
+test("an address without allowed sources gets no reply", () => {
+  const answerPing = { nodeAddress: "10.0.0.9", restrictions: [{ addresses: ["10.0.0.200"], sources: [] }] };
+  expect(renderTable({ ...PLAN, answerPing })).toContain("ip daddr { 10.0.0.200 } drop\n    dnat");
 });
