@@ -2,6 +2,7 @@
 import type { NftablesFeature } from "../../lib/model/nftables-report.ts";
 import type { ProxyPresence } from "../eligibility/proxy-health.ts";
 import type { Link } from "../sockets/link.ts";
+import type { TablePlan } from "./rules.ts";
 
 const KERNEL_MODULES: Readonly<Record<NftablesFeature, string>> = {
   keepConnections: "nft_ct, nft_dup_ipv4 and nft_dup_ipv6",
@@ -17,6 +18,24 @@ export function dataPlaneProblem(proxy: ProxyPresence, links: readonly Link[]): 
   return `${requirement}, but nothing listens on kube-proxy's health port 10256. If Cilium or another plugin replaces kube-proxy, turn the setting off`;
 }
 
+/** What keeps a feature from working for some of the node's addresses of one family. */
+export function missingAddressProblem(
+  feature: NftablesFeature,
+  plan: TablePlan,
+  unaddressedInterface: string | undefined,
+): string | undefined {
+  const { family, addresses, answerPing } = plan;
+  if (feature === "answerPing")
+    return addresses.length > 0 && answerPing === undefined
+      ? `the node has no IPv${family} address of its own to reply from. Add one`
+      : undefined;
+  const kind = family === 4 ? "IPv4 address" : "IPv6 link-local address";
+  return (
+    unaddressedInterface &&
+    `the interface ${unaddressedInterface} has no ${kind} to which other nodes could forward. Add one`
+  );
+}
+
 /** @param error What `nft` printed, or why it could not be run. */
 export function describeNftError(feature: NftablesFeature, error: string): string {
   if (/\bENOENT\b/.test(error)) return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker";
@@ -28,5 +47,5 @@ export function describeNftError(feature: NftablesFeature, error: string): strin
     ?.replace(/^.*Error: /, "");
   if (/No such file or directory|not supported/.test(error))
     return `the kernel rejected the rules (${firstLine}). Load the modules ${KERNEL_MODULES[feature]}, or turn the setting off if the kernel lacks them`;
-  return `nft failed (${firstLine}). See the speaker's log`;
+  return `nft failed (${firstLine}). The speaker logs its whole output at the debug level`;
 }

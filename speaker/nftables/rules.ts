@@ -27,7 +27,7 @@ export interface Hop {
 
 export interface KeepConnectionsPlan {
   readonly hops: readonly Hop[];
-  /** The interfaces on which clients' packets may arrive. */
+  /** The interfaces that lead to clients or routers. */
   readonly interfaceIndexes: readonly number[];
   /** The sysctl nf_conntrack_tcp_loose is set, so conntrack picks up connections that it did not see start. */
   readonly isTcpLoose: boolean;
@@ -94,6 +94,7 @@ export function renderTable({ family, addresses, keepConnections, answerPing }: 
 
 function keepConnectionsChains(syntax: Syntax, plan: KeepConnectionsPlan): readonly string[] {
   const { ip, ttl, icmp, mtuError, loopback } = syntax;
+  const external = setOf(plan.interfaceIndexes.map(String));
   const passOn = ({ addresses, interfaceIndex, nextNode, ringSize }: Hop): readonly string[] => {
     const match = `iif ${interfaceIndex} ${ip} daddr ${setOf(addresses)}`;
     return [
@@ -129,7 +130,7 @@ function keepConnectionsChains(syntax: Syntax, plan: KeepConnectionsPlan): reado
     ...chain("untranslated_packets", [
       "type filter hook forward priority 10;",
       `${ip} daddr != @live accept`,
-      ...plan.interfaceIndexes.map((index) => `iif ${index} oif ${index} drop`),
+      ...(plan.interfaceIndexes.length === 0 ? [] : [`iif ${external} oif ${external} drop`]),
     ]),
   ];
 }

@@ -18,8 +18,8 @@ import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { planPing, type ServedAddress, toServedAddress } from "../addresses.ts";
-import { dataPlaneProblem, describeNftError } from "../problems.ts";
-import { type Layer2View, planHops } from "../rings.ts";
+import { dataPlaneProblem, describeNftError, missingAddressProblem } from "../problems.ts";
+import { externalInterfaceIndexes, findUnaddressedInterface, type Layer2View, planHops } from "../rings.ts";
 import { renderCheck, type TablePlan } from "../rules.ts";
 import type { RunNft } from "./kernel.ts";
 import { featureWorking } from "./metrics.ts";
@@ -122,16 +122,26 @@ export class NftablesKeeper {
 
   async #update(): Promise<void> {
     if (this.#isCheckDue) await this.#findMissingTables();
-    const host = this.#options.readHost();
+    const { readHost, readLayer2, log } = this.#options;
+    const host = readHost();
     const unsuitable = dataPlaneProblem(host.proxy, host.links);
-    const features = this.#options.features.filter((name) => name !== "keepConnections" || unsuitable === undefined);
+    const causes = new Map<NftablesFeature, string | undefined>([["keepConnections", unsuitable]]);
+    const features = this.#options.features.filter((feature) => causes.get(feature) === undefined);
     for (const [family, table] of this.#tables) {
       const served = [...this.#served.values()].filter((address) => address.family === family);
       // The IPv4 table is written even without addresses, so that a problem shows before the first Service exists.
-      if (family === 4 || served.length > 0 || table.exists)
-        await table.write(this.#plan(family, served, host), features);
+      if (family === 6 && served.length === 0 && !table.exists) continue;
+      const plan = this.#plan(family, served, host);
+      await table.write(plan, features);
+      const unaddressed = findUnaddressedInterface(served, readLayer2(), family);
+      for (const feature of features) {
+        const error = table.errorOf(feature);
+        if (error !== undefined) log.debug({ family, feature, error }, "nft failed");
+        const cause = error ? describeNftError(feature, error) : missingAddressProblem(feature, plan, unaddressed);
+        causes.set(feature, causes.get(feature) ?? cause);
+      }
     }
-    this.#publishReport(host.proxy, unsuitable);
+    this.#publishReport(causes, host.proxy);
   }
 
   async #findMissingTables(): Promise<void> {
@@ -148,9 +158,7 @@ export class NftablesKeeper {
     const { readLayer2, clock } = this.#options;
     const view = readLayer2();
     const hops = planHops(served, view, links, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
-    const interfaceIndexes = view.interfaces.flatMap(
-      ({ name }) => links.find((link) => link.name === name)?.index ?? [],
-    );
+    const interfaceIndexes = externalInterfaceIndexes(view, links);
     return {
       family,
       addresses: served.map(({ address }) => address),
@@ -159,31 +167,25 @@ export class NftablesKeeper {
     };
   }
 
-  #publishReport(proxy: ProxyPresence, unsuitable: string | undefined): void {
+  #publishReport(causes: ReadonlyMap<NftablesFeature, string | undefined>, proxy: ProxyPresence): void {
     const { features, instance, onReport } = this.#options;
-    const [working, problems]: [string[], string[]] = [[], []];
-    for (const feature of features) {
-      const needsProxy = feature === "keepConnections";
-      const error = this.#tables.get(4)?.errorOf(feature) ?? this.#tables.get(6)?.errorOf(feature);
-      const cause = (needsProxy ? unsuitable : undefined) ?? (error && describeNftError(feature, error));
-      const isWorking = cause === undefined && (!needsProxy || proxy === "present");
-      featureWorking.set({ feature }, Number(isWorking));
-      if (isWorking) working.push(feature);
-      if (cause === undefined) continue;
-      const problem = `${feature} does not work: ${cause}`;
-      problems.push(problem);
-      if (!this.#report?.problems.includes(problem)) void this.#warn(problem, error);
-    }
+    const isConfirmed = (feature: NftablesFeature): boolean => feature !== "keepConnections" || proxy === "present";
+    const working = features.filter((feature) => !causes.get(feature) && isConfirmed(feature));
+    const problems = features
+      .filter((feature) => causes.get(feature))
+      .map((feature) => `${feature} does not work: ${causes.get(feature)}`);
+    for (const feature of features) featureWorking.set({ feature }, Number(working.includes(feature)));
+    for (const problem of problems) if (!this.#report?.problems.includes(problem)) void this.#warn(problem);
     const report = { instance, working, problems };
     if (JSON.stringify(report) !== JSON.stringify(this.#report)) onReport(JSON.stringify(report));
     this.#report = report;
   }
 
   /** Logs the problem, and emits an event about the Node. */
-  async #warn(note: string, nftError: string | undefined): Promise<void> {
+  async #warn(note: string): Promise<void> {
     const { api, clock, log, node, podName } = this.#options;
     const reason = "NftablesUnavailable";
-    log.warn({ reason, error: nftError }, note);
+    log.warn({ reason }, note);
     // `kubectl describe node` shows the events that have the Node's name in place of its UID, as the kubelet's do.
     const subject = { namespace: "default", regarding: { apiVersion: "v1", kind: "Node", name: node, uid: node } };
     const stamp = { nowText: new Date(clock.wallMs()).toISOString(), instance: podName || node, serial: randomUUID() };

@@ -13,7 +13,7 @@ export class Table {
   readonly #clock: Clock;
   /** The last script that succeeded, or that had no rules. */
   #last: { readonly script: string; readonly atMs: number } | undefined;
-  readonly #failures = new Map<NftablesFeature, { readonly error: string; readonly atMs: number }>();
+  readonly #failures = new Map<NftablesFeature, { readonly error: string; readonly retryAtMs: number }>();
   #exists = false;
 
   constructor(runNft: RunNft, clock: Clock) {
@@ -26,7 +26,7 @@ export class Table {
     return this.#exists;
   }
 
-  /** Why the feature's rules were last rejected; undefined if they are in place or were not tried. */
+  /** Why the feature's rules could not be written; undefined if they are in place or were not tried. */
   errorOf(feature: NftablesFeature): string | undefined {
     return this.#failures.get(feature)?.error;
   }
@@ -39,15 +39,17 @@ export class Table {
   /** Runs nft only if the rules have changed, or are due for renewal or a retry. */
   async write(plan: TablePlan, features: readonly NftablesFeature[]): Promise<void> {
     const atMs = this.#clock.monotonicMs();
-    const due = features.filter((feature) => atMs >= (this.#failures.get(feature)?.atMs ?? -RETRY_MS) + RETRY_MS);
+    const due = features.filter((feature) => atMs >= (this.#failures.get(feature)?.retryAtMs ?? atMs));
     const attempts = due.length > 1 ? [due, ...due.map((feature) => [feature])] : [due];
     for (const attempt of attempts) {
       const error = await this.#apply(plan, attempt);
+      // If nft could not start or was killed, the rules are not at fault. The old ones stay until the next update.
+      const isRejected = error?.includes("Error:") === true;
       for (const feature of attempt) {
         if (error === undefined) this.#failures.delete(feature);
-        else this.#failures.set(feature, { error, atMs });
+        else this.#failures.set(feature, { error, retryAtMs: isRejected ? atMs + RETRY_MS : atMs });
       }
-      if (error === undefined) return;
+      if (!isRejected) return;
     }
     // Rules that cannot be updated may point to the wrong nodes, so try to remove them.
     await this.#apply(plan, []);
@@ -58,7 +60,8 @@ export class Table {
     const script = renderTable({
       family: plan.family,
       addresses: features.length === 0 ? [] : plan.addresses,
-      ...Object.fromEntries(features.map((feature) => [feature, plan[feature]])),
+      keepConnections: features.includes("keepConnections") ? plan.keepConnections : undefined,
+      answerPing: features.includes("answerPing") ? plan.answerPing : undefined,
     });
     const atMs = this.#clock.monotonicMs();
     if (script === this.#last?.script && atMs < this.#last.atMs + RENEW_MS) return undefined;

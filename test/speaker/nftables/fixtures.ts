@@ -59,9 +59,12 @@ export function viewOf(node: string, leases: Readonly<Record<string, LeaseState>
   }
   return {
     node,
-    interfaces: [{ name: "eth0", subnets: ["10.0.0.0/24"] }],
+    interfaces: [{ name: "eth0", subnets: ["10.0.0.0/24"], address4: "10.0.0.9", linkLocal: "fe80::9" }],
+    listening: { interfaces: ["eth0"] },
     placements: new Map([["vip", { eligibility: { usable: [{ interface: "eth0" }] } }]]),
-    peers: new Map(others.map((name) => [name, { lease: leases[name] ?? "fresh" }])),
+    peers: new Map(
+      others.map((name) => [name, { lease: leases[name] ?? "fresh", countsForQuorum: leases[name] === undefined }]),
+    ),
     peerLeases,
     verdicts: new Map(),
   };

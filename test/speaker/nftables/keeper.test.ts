@@ -12,7 +12,7 @@ const ACTING = { type: "acting" } as HeartbeatEvent;
 const NO_MODULE = "/dev/stdin:8:5-29: Error: Could not process rule: No such file or directory\n    dup to 127.0.0.1\n";
 const BOTH = ["keepConnections", "answerPing"] as const;
 
-function setUp(host: Partial<HostState> = {}) {
+function setUp(host: Partial<HostState> = {}, view = viewOf("n2")) {
   const [api, time] = [new FakeApi(), new FakeTime()];
   const kernel = { table: "", writes: 0, reject: (_script: string): string | undefined => undefined };
   const reports: NftablesReport[] = [];
@@ -25,7 +25,7 @@ function setUp(host: Partial<HostState> = {}) {
       if (error === undefined) kernel.table = script;
       return error === undefined ? ok("") : fail(error);
     },
-    readLayer2: () => viewOf("n2"),
+    readLayer2: () => view,
     readHost: () => ({ links: LINKS, proxy: "present", isTcpLoose: true, ...host }),
     onReport: (report) => reports.push(JSON.parse(report)),
   });
@@ -89,13 +89,11 @@ test.each([
   ["Error: Could not process rule: Operation not permitted", "lacks the NET_ADMIN capability"],
   ["spawn nft ENOENT", "the image has no nft program"],
   ["ended by SIGKILL", "nft failed (ended by SIGKILL)"],
-])("'%s' is reported for both features, and not retried at every poll", async (error, cause) => {
+])("'%s' is reported for both features", async (error, cause) => {
   const { kernel, reports, start, after } = setUp();
   kernel.reject = () => error;
   await start();
-  const writes = kernel.writes;
   await after(5_000);
-  expect(kernel.writes).toBe(writes);
   expect(reports).toMatchObject([{ working: [], problems: BOTH.map(() => expect.stringContaining(cause)) }]);
 });
 
@@ -113,4 +111,26 @@ test("the rules stay while kube-proxy restarts", async () => {
   const { kernel, reports, start } = setUp({ proxy: "unknown" });
   await start();
   expect([kernel.table, reports[0]?.problems]).toEqual([expect.stringContaining("dup to 10.0.0.1"), []]);
+});
+
+test("if nft cannot start, the rules stay in place and the next update tries again", async () => {
+  const { kernel, reports, start, after } = setUp();
+  await start();
+  const rules = kernel.table;
+  kernel.reject = (script) => (script === rules ? "spawn nft EAGAIN" : undefined);
+  await after(120_000);
+  expect(kernel.table).toBe(rules);
+  kernel.reject = () => undefined;
+  await after(0);
+  expect(reports.map(({ working }) => working)).toEqual([BOTH, [], BOTH]);
+});
+
+test("a node without an address of its own reports that neither feature works", async () => {
+  const interfaces = [{ name: "eth0", subnets: [], address4: "", linkLocal: "fe80::9" }];
+  const { reports, start } = setUp({ links: [link(7, "eth0", "fe80::9")] }, { ...viewOf("n2"), interfaces });
+  await start();
+  const problems = ["the interface eth0 has no IPv4 address", "the node has no IPv4 address"].map((text) =>
+    expect.stringContaining(text),
+  );
+  expect(reports).toMatchObject([{ working: [], problems }]);
 });

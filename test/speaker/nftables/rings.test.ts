@@ -44,6 +44,14 @@ describe("the next node", () => {
     expect(hopOf(viewOf("n4", { n1: lease }))).toBe("10.0.0.2 of 2 on 7");
   });
 
+  test("is not one whose expired Lease only looks fresh because the API server is unreachable", () => {
+    expect(hopOf(viewOf("n4", { n1: "fresh" }))).toBe("10.0.0.2 of 2 on 7");
+  });
+
+  test("is absent for an address that is configured on this node", () => {
+    expect(hopOf(viewOf("n3"), [], { address: "10.0.0.9" })).toBe("");
+  });
+
   test("may be one whose speaker exited, for 30 s", () => {
     const hopAt = (monotonicMs: number) => hopOf(viewOf("n4", { n1: "released" }), draining("n1"), { monotonicMs });
     expect([hopAt(29_000), hopAt(30_000)]).toEqual(["10.0.0.1 of 2 on 7", ""]);
