@@ -16,6 +16,7 @@ import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
 import { NFTABLES_FEATURES } from "../lib/model/nftables-report.ts";
 import { instanceId, LEASE_EXPIRY_MS } from "../lib/model/speaker-lease.ts";
+import { checkCrds, VIRTUAL_IP_CRD_FOR_NFTABLES } from "../lib/preflight/crds.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { startHealthServer } from "../lib/runtime/health.ts";
@@ -143,6 +144,7 @@ function startNftables(
     podName: options.podName,
     clock: systemClock,
     runNft,
+    checkCrd: () => checkCrds(common.api, [VIRTUAL_IP_CRD_FOR_NFTABLES]),
     readLayer2: () => speaker.state,
     readHost: () => ({ links: speaker.links, proxy: proxy.presence(), isTcpLoose: readTcpLoose() }),
     onReport: (report) => heartbeat.setNftablesReport(report),

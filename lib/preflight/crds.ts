@@ -35,6 +35,12 @@ export const VIRTUAL_IP_CRD: RequiredCrd = {
   },
 };
 
+/** Only keepConnections and answerPing need this field, and `sourceRanges`, which was added together with it. */
+export const VIRTUAL_IP_CRD_FOR_NFTABLES: RequiredCrd = {
+  ...VIRTUAL_IP_CRD,
+  fields: { "status.holder": ["previous"] },
+};
+
 export const IP_POOL_CRD: RequiredCrd = {
   kind: "IPPool",
   plural: "ippools",

@@ -113,8 +113,10 @@ test.each([
   { ...VIRTUAL_IP_CRD, schema: virtualIP },
 ])("the fields required of $kind follow its CRD", ({ fields: required, schema }) => {
   for (const [parent, names] of Object.entries(required)) {
-    // CRDs that are too old for BGP store no pool that uses it, so layer 2 users can keep them.
-    const below = schemaPaths(schema).filter((path) => path.startsWith(`${parent}.`) && !path.includes(".bgp"));
+    // CRDs that are too old for BGP store no pool that uses it, so layer 2 users can keep them. Likewise, only
+    // the optional nftables features need the previous holders.
+    const isOptional = (path: string) => path.includes(".bgp") || path.startsWith("status.holder.previous");
+    const below = schemaPaths(schema).filter((path) => path.startsWith(`${parent}.`) && !isOptional(path));
     expect(new Set(names)).toEqual(new Set(below.map((path) => path.slice(parent.length + 1).split(/\W/)[0])));
   }
 });

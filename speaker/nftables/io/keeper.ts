@@ -46,6 +46,8 @@ export interface NftablesKeeperOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly runNft: RunNft;
+  /** Resolves with a message if the VirtualIP CRD is too old for the features. */
+  readonly checkCrd: () => Promise<readonly string[]>;
   readonly readLayer2: () => Layer2View;
   readonly readHost: () => HostState;
   /** Called with the serialised NftablesReport whenever it changes. */
@@ -59,6 +61,8 @@ export class NftablesKeeper {
   readonly #served = new Map<string, ServedAddress>();
   #lastView: readonly unknown[] = [];
   #report: NftablesReport | undefined;
+  /** Undefined until the CRD has been checked. */
+  #crdProblems: readonly string[] | undefined;
   #holdsLease = false;
   #isStale = false;
   #isCheckDue = false;
@@ -97,7 +101,12 @@ export class NftablesKeeper {
    */
   poll(): Promise<void> {
     this.#isCheckDue = true;
+    if (this.#crdProblems?.length !== 0) void this.#checkCrd();
     return this.#requestUpdate();
+  }
+
+  async #checkCrd(): Promise<void> {
+    this.#crdProblems = await this.#options.checkCrd().catch(() => this.#crdProblems);
   }
 
   #requestUpdate(): Promise<void> {
@@ -124,8 +133,11 @@ export class NftablesKeeper {
     if (this.#isCheckDue) await this.#findMissingTables();
     const { readHost, readLayer2, log } = this.#options;
     const host = readHost();
-    const unsuitable = dataPlaneProblem(host.proxy, host.links);
-    const causes = new Map<NftablesFeature, string | undefined>([["keepConnections", unsuitable]]);
+    const crdProblem = this.#crdProblems?.[0];
+    const causes = new Map<NftablesFeature, string | undefined>([
+      ["keepConnections", crdProblem ?? dataPlaneProblem(host.proxy, host.links)],
+      ["answerPing", crdProblem],
+    ]);
     const features = this.#options.features.filter((feature) => causes.get(feature) === undefined);
     for (const [family, table] of this.#tables) {
       const served = [...this.#served.values()].filter((address) => address.family === family);

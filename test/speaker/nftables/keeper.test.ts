@@ -16,6 +16,7 @@ function setUp(host: Partial<HostState> = {}, view = viewOf("n2")) {
   const [api, time] = [new FakeApi(), new FakeTime()];
   const kernel = { table: "", writes: 0, reject: (_script: string): string | undefined => undefined };
   const reports: NftablesReport[] = [];
+  const crdProblems: string[] = [];
   const keeper = new NftablesKeeper({
     ...{ features: BOTH, node: "n2", instance: "pod/1", podName: "pod", api, clock: time, log: silentLogger },
     runNft: async (script) => {
@@ -25,6 +26,7 @@ function setUp(host: Partial<HostState> = {}, view = viewOf("n2")) {
       if (error === undefined) kernel.table = script;
       return error === undefined ? ok("") : fail(error);
     },
+    checkCrd: async () => [...crdProblems],
     readLayer2: () => view,
     readHost: () => ({ links: LINKS, proxy: "present", isTcpLoose: true, ...host }),
     onReport: (report) => reports.push(JSON.parse(report)),
@@ -38,7 +40,7 @@ function setUp(host: Partial<HostState> = {}, view = viewOf("n2")) {
     await time.advance(ms);
     await keeper.poll();
   };
-  return { keeper, kernel, reports, api, start, after };
+  return { keeper, kernel, crdProblems, reports, api, start, after };
 }
 
 test("only the process that holds the Lease writes, and it leaves its rules in place", async () => {
@@ -133,4 +135,18 @@ test("a node without an address of its own reports that neither feature works", 
     expect.stringContaining(text),
   );
   expect(reports).toMatchObject([{ working: [], problems }]);
+});
+
+test("neither feature is used while the CRD would drop its field", async () => {
+  const { kernel, crdProblems, reports, start, after } = setUp();
+  crdProblems.push("the CRD is out of date");
+  await start();
+  expect(kernel.table).not.toMatch(/hook/);
+  crdProblems.pop();
+  await after(5_000);
+  const problems = BOTH.map((feature) => `${feature} does not work: the CRD is out of date`);
+  expect(reports).toMatchObject([
+    { working: [], problems },
+    { working: BOTH, problems: [] },
+  ]);
 });
