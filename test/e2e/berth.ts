@@ -88,7 +88,8 @@ export class Berth {
   async install(): Promise<void> {
     await this.lab.loadImage(archivePath);
     await this.lab.apply(manifestPath);
-    await (process.env["BERTH_LAB_NFTABLES"] === "true" ? this.enableNftables() : this.ready());
+    await this.ready();
+    if (process.env["BERTH_LAB_NFTABLES"] === "true") await this.enableNftables();
   }
 
   /** Turns keepConnections and answerPing on as the manual says, and waits until they work on every node. */

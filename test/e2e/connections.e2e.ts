@@ -110,6 +110,15 @@ describe("with both settings", () => {
     expect(outcome.open).toEqual({ ok: CONNECTIONS });
   }, 120_000);
 
+  test("connections survive the move that the deletion of their holder's speaker causes", async () => {
+    await fixture.moveTo("n3");
+    const outcome = await fixture.during(async () => {
+      await berth.kubectl("-n", berthNamespace, "delete", "pod", await berth.speakerOn("n3"));
+      await berth.ready();
+    });
+    expect(outcome).toEqual(ALL_SURVIVE);
+  }, 120_000);
+
   test("every address replies to ping, from a client and from its holder", async () => {
     for (const address of fixture.movable)
       for (const host of ["c1", await berth.holder(address)])
