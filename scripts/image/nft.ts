@@ -44,14 +44,6 @@ export function installNft(platform: Platform): void {
   // Debian's copyright files refer to these for the full texts.
   for (const text of globSync("/usr/share/common-licenses/{GPL-[23],LGPL-{2,2.1,3}}"))
     installFile(text, join(rootFs, "licenses/common-licenses", basename(text)), "data");
-  run([
-    ...emulatorPrefix(platform, rootFs),
-    join(rootFs, loader),
-    "--library-path",
-    join(rootFs, libraries),
-    join(rootFs, IMAGE_PATH),
-    "--version",
-  ]);
 }
 
 /** One line per package, with its name, a tab and its version. Throws if nft was not downloaded. */
