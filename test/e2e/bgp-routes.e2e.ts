@@ -46,6 +46,7 @@ beforeAll(async () => {
   addresses = await berth.addresses("web", 2, ns);
   [otherAddress = ""] = await berth.addresses("other", 1, ns);
   await network.untilNextHops(addresses, ALL_NODES);
+  await network.untilNextHops([otherAddress], ["n2"]);
 }, 600_000);
 
 afterAll(async () => {
