@@ -2,7 +2,7 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } from "../../lib/model/bgp/report.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { hasBgpPeers, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createLeaseExpiryCheck, type LeaseView } from "./view.ts";
@@ -25,7 +25,7 @@ export interface SessionRow extends SessionReport {
 export type AnnouncementMode = "layer2" | "bgp" | "both" | "external";
 
 export function announcementMode(subject: Pick<VirtualIP, "l2" | "bgp">): AnnouncementMode {
-  const hasPeers = subject.bgp !== undefined && subject.bgp.peers?.length !== 0;
+  const hasPeers = hasBgpPeers(subject);
   if (usesLayer2(subject)) return hasPeers ? "both" : "layer2";
   return hasPeers ? "bgp" : "external";
 }

@@ -4,12 +4,12 @@
  * carries on, reports the problem in its log and in an event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/runtime/health.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import { buildEvent } from "../event.ts";
+import { writeEvent } from "../write-event.ts";
 
 const RETRY_MS = 60_000;
 /** Kubernetes deletes events after an hour, so the warning is repeated a little sooner. */
@@ -48,7 +48,5 @@ function emitPortTakenEvent({ api, clock, log, pod }: MetricsServerOptions, note
   // The event's time, its reporting instance, and a suffix (`serial`) that makes its name unique.
   const stamp = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
   const event = buildEvent(`${name}.${stamp.serial}`, { namespace, regarding }, content, stamp);
-  api.create(apiPath("events.k8s.io/v1", "events", { namespace }), event.body).catch((thrown) => {
-    log.debug({ error: BerthError.from(thrown).message }, "Failed to write event");
-  });
+  void writeEvent({ api, log }, event);
 }

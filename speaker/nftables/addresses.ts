@@ -1,7 +1,7 @@
 /** Selects the addresses that Berth's nftables table covers, and plans the replies to ping for them. */
 import { checkUsable, type Family, formatIp, parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, formatRange, type IpRange, parseCidr } from "../../lib/address/range.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { hasBgpPeers, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import type { Holder, VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Link } from "../sockets/link.ts";
 import type { PingPlan } from "./rules.ts";
@@ -19,14 +19,10 @@ export interface ServedAddress {
 /** Undefined unless Berth announces the address for a Service. A quarantined address, for example, is another host's. */
 export function toServedAddress(vip: VirtualIP): ServedAddress | undefined {
   const ip = parseIp(vip.address);
-  if (!ip.ok || vip.services.length === 0 || !isAnnouncedByBerth(vip)) return undefined;
+  if (!ip.ok || vip.services.length === 0 || !(usesLayer2(vip) || hasBgpPeers(vip))) return undefined;
   const { family } = ip.value;
   const sources = allowedSources(vip, family);
   return { name: vip.meta.name, address: formatIp(ip.value), family, holder: vip.holder, sources };
-}
-
-function isAnnouncedByBerth(vip: VirtualIP): boolean {
-  return usesLayer2(vip) || (vip.bgp !== undefined && vip.bgp.peers?.length !== 0);
 }
 
 /**

@@ -86,7 +86,7 @@ export const shells: readonly string[] = [
   "lib/runtime/**",
   "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
   "speaker/lease/{heartbeat-loop,lease-owner}.ts",
-  "speaker/{watches,node-watches}.ts",
+  "speaker/{watches,node-watches,write-event}.ts",
   "speaker/host/**",
   "speaker/lifecycle/{metrics-server,preflight}.ts",
   "speaker/layer2/sockets/**",

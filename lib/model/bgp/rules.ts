@@ -110,6 +110,11 @@ export const NO_LAYER2: L2Rules = {
   preferred: [],
 };
 
+/** Whether a pool's or a VirtualIP's addresses are announced by BGP. */
+export function hasBgpPeers({ bgp }: { readonly bgp?: BgpRules | undefined }): boolean {
+  return bgp !== undefined && bgp.peers?.length !== 0;
+}
+
 /** Whether a pool's or a VirtualIP's addresses are announced by ARP and NDP. */
 export function usesLayer2({ l2 }: { readonly l2: L2Rules }): boolean {
   return l2.nodeSelector?.matchExpressions.some(({ key }) => key === BGP_ONLY_KEY) !== true;

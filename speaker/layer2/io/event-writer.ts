@@ -3,13 +3,12 @@
  * VirtualIP's status and the log carry the same information.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
-import { apiPath } from "../../../lib/kube/path.ts";
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
-import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { EventStamp, EventToWrite } from "../../event.ts";
+import { writeEvent } from "../../write-event.ts";
 import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import { buildMoveEvents, buildWarningEvents, initialEventBudget, type MoveEvent, spendEventBudget } from "./events.ts";
 import { eventsDropped } from "./metrics.ts";
@@ -45,7 +44,7 @@ export class EventWriter {
   }
 
   #write(eventKind: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
-    const { api, clock, log, instance, limiter } = this.#options;
+    const { clock, instance, limiter } = this.#options;
     this.#writeCount += 1;
     // The suffix that makes the events' names unique.
     const serial = `${clock.wallMs().toString(16)}${this.#writeCount.toString(16)}`;
@@ -59,14 +58,7 @@ export class EventWriter {
       eventsDropped.inc({});
       return;
     }
-    for (const [index, { namespace, body }] of events.entries()) {
-      limiter.run(`event ${eventKind} ${vipName} ${index}`, async () => {
-        try {
-          await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
-        } catch (thrown) {
-          log.debug({ vip: vipName, error: BerthError.from(thrown).message }, "Failed to write event");
-        }
-      });
-    }
+    for (const [index, event] of events.entries())
+      limiter.run(`event ${eventKind} ${vipName} ${index}`, () => writeEvent(this.#options, event, { vip: vipName }));
   }
 }

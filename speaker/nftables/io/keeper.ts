@@ -7,7 +7,6 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Family } from "../../../lib/address/ip.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
-import { apiPath } from "../../../lib/kube/path.ts";
 import type { NftablesFeature, NftablesReport } from "../../../lib/model/nftables-report.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
@@ -17,6 +16,7 @@ import { buildEvent } from "../../event.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
+import { writeEvent } from "../../write-event.ts";
 import { planPing, type ServedAddress, toServedAddress } from "../addresses.ts";
 import { dataPlaneProblem, describeNftError, missingAddressProblem } from "../problems.ts";
 import { externalInterfaceIndexes, findUnaddressedInterface, type Layer2View, planHops } from "../rings.ts";
@@ -195,18 +195,13 @@ export class NftablesKeeper {
 
   /** Logs the problem, and emits an event about the Node. */
   async #warn(note: string): Promise<void> {
-    const { api, clock, log, node, podName } = this.#options;
+    const { clock, log, node, podName } = this.#options;
     const reason = "NftablesUnavailable";
     log.warn({ reason }, note);
     // `kubectl describe node` shows the events that have the Node's name in place of its UID, as the kubelet's do.
     const subject = { namespace: "default", regarding: { apiVersion: "v1", kind: "Node", name: node, uid: node } };
     const stamp = { nowText: new Date(clock.wallMs()).toISOString(), instance: podName || node, serial: randomUUID() };
     const content = { type: "Warning", reason, action: "Announce", note } as const;
-    const { namespace, body } = buildEvent(`berth-nftables.${stamp.serial}`, subject, content, stamp);
-    try {
-      await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
-    } catch (thrown) {
-      log.debug({ error: BerthError.from(thrown).message }, "Failed to write event");
-    }
+    await writeEvent(this.#options, buildEvent(`berth-nftables.${stamp.serial}`, subject, content, stamp));
   }
 }

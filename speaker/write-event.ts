@@ -1,0 +1,19 @@
+/** Sends an event to the API server. One that cannot be written is dropped, since the log has the same information. */
+import type { KubeApi } from "../lib/kube/api.ts";
+import { apiPath } from "../lib/kube/path.ts";
+import { BerthError } from "../lib/runtime/errors.ts";
+import type { Logger } from "../lib/runtime/log.ts";
+import type { EventToWrite } from "./event.ts";
+
+/** Never rejects. `logFields` are added to the log entry for a failure. */
+export async function writeEvent(
+  { api, log }: { readonly api: Pick<KubeApi, "create">; readonly log: Logger },
+  { namespace, body }: EventToWrite,
+  logFields: Readonly<Record<string, string>> = {},
+): Promise<void> {
+  try {
+    await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
+  } catch (thrown) {
+    log.debug({ ...logFields, error: BerthError.from(thrown).message }, "Failed to write event");
+  }
+}
