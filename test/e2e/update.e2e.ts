@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { imageName } from "../../scripts/image/names.ts";
+import { onlyOn } from "../bench/matrix/fixture.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
@@ -9,8 +10,6 @@ import { backend, namespace, pool, service } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Updates a cluster whose Services got their addresses from a released version. */
-
-const onlyNode = (node: string) => ({ l2: { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } } });
 
 describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
   /** If the pool selects one node, the other speakers leave the layer 2 group, which no released version knows. */
@@ -44,7 +43,7 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
     const options = { namespace: ns, app: "web" } as const;
     await berth.apply(
       namespace(ns),
-      pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && onlyNode("n2")) }),
+      pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && { l2: onlyOn("n2") }) }),
       backend("web", ["n2", "n3"], ns),
       service("both", { ...options, annotations, families: "RequireDualStack" }),
       // The released CRDs drop the controller's copy of the source ranges.
@@ -87,7 +86,7 @@ describe.each(RELEASED_COMMITS)("an update from %s", (commit) => {
   test("can be rolled back without disruption", async () => {
     await during("after-return", installReleased);
     // The released speaker on n3 may have inherited the label that hid its Lease, and must still be able to take over.
-    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: onlyNode("n3") }));
+    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2: onlyOn("n3") } }));
     for (const address of addresses) {
       await berth.holder(address, (node) => node === "n3");
       await berth.waitUntilReachable("c1", target(address));

@@ -1,7 +1,7 @@
 /** `connections/…`: what happens to open connections with keepConnections off and on, and what the rules cost. */
 import { Berth, target } from "../../e2e/berth.ts";
 import { startLab } from "../../lab/lab.ts";
-import { formatFigure, percentile, runs } from "../figures.ts";
+import { formatFigure, medianOf, runs } from "../figures.ts";
 import { ConnectionsFixture, DISCARD_PORT } from "./fixture.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
@@ -49,11 +49,7 @@ async function measureThroughput(fixture: ConnectionsFixture): Promise<void> {
     for (const measure of run % 2 === 0 ? order : order.reverse()) await measure();
   }
   const percentOfOff = Math.round(
-    100 *
-      percentile(
-        on.map((value, run) => value / (off[run] ?? Number.NaN)),
-        0.5,
-      ),
+    100 * medianOf([...on.entries()], ([run, value]) => value / (off[run] ?? Number.NaN)),
   );
   console.log(formatFigure({ name: `${THROUGHPUT}/off`, unit: "Mbit/s", samples: off }));
   console.log(formatFigure({ name: `${THROUGHPUT}/on`, unit: "Mbit/s", samples: on, also: { percentOfOff } }));

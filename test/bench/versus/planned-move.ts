@@ -1,4 +1,5 @@
 /** What a planned move does to open connections. */
+import { EXCLUDE_LABEL } from "../../../lib/model/node.ts";
 import { target } from "../../e2e/berth.ts";
 import { HeldConnections } from "../../lab/network/held-connections.ts";
 import { CONNECTIONS } from "../connections/fixture.ts";
@@ -6,7 +7,6 @@ import type { VersusFixture } from "./fixture.ts";
 import { announcingNode } from "./one-service.ts";
 import type { Figures } from "./table.ts";
 
-const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const ports = [
   { name: "http", port: 80, targetPort: 8080 },
   { name: "lines", port: 9000 },

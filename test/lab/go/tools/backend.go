@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"encoding/json"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -71,8 +72,8 @@ func backend() error {
 	if err != nil {
 		return err
 	}
-	go func() { failed <- serveDiscard(discard) }()
-	go func() { failed <- serveLines(lines) }()
+	go func() { failed <- serveEach(discard, func(conn net.Conn) { io.Copy(io.Discard, conn) }) }()
+	go func() { failed <- serveEach(lines, answerLines) }()
 	go func() { failed <- serveDatagrams(datagrams) }()
 	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(serveHTTP)}
 	go func() { failed <- server.ListenAndServe() }()
@@ -89,7 +90,8 @@ func serveHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Write(answerTo(tcpAddress(r.RemoteAddr), answer{Protocol: "http", Forwarded: r.Header.Get("X-Forwarded-For")}))
 }
 
-func serveLines(listener net.Listener) error {
+// serveEach handles each connection in its own goroutine, and closes it afterwards.
+func serveEach(listener net.Listener, handle func(net.Conn)) error {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -97,12 +99,16 @@ func serveLines(listener net.Listener) error {
 		}
 		go func() {
 			defer conn.Close()
-			for scanner := bufio.NewScanner(conn); scanner.Scan(); {
-				if _, err := conn.Write(answerTo(conn.RemoteAddr(), answer{Protocol: "tcp", Echo: scanner.Text()})); err != nil {
-					return
-				}
-			}
+			handle(conn)
 		}()
+	}
+}
+
+func answerLines(conn net.Conn) {
+	for scanner := bufio.NewScanner(conn); scanner.Scan(); {
+		if _, err := conn.Write(answerTo(conn.RemoteAddr(), answer{Protocol: "tcp", Echo: scanner.Text()})); err != nil {
+			return
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 )
@@ -32,17 +31,4 @@ func upload(args []string) error {
 	}
 	_, err = fmt.Println(float64(sent) * 8e-6 / time.Since(start).Seconds())
 	return err
-}
-
-func serveDiscard(listener net.Listener) error {
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		go func() {
-			defer conn.Close()
-			io.Copy(io.Discard, conn)
-		}()
-	}
 }
