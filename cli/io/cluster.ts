@@ -19,8 +19,13 @@ import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { parseNamespace } from "../../lib/model/namespace.ts";
 import { parseNode, parseNodeAddresses } from "../../lib/model/node.ts";
-import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
+import {
+  parseServiceCidr,
+  SERVICE_CIDR_API,
+  type Service,
+  type ServiceCidr,
+  serviceKey,
+} from "../../lib/model/service.ts";
 import { LEASE_SELECTOR, parseRawNodeNetworks, parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";

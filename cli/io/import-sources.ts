@@ -6,7 +6,7 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asText, fields, type JsonObject, parseMeta } from "../../lib/model/decode.ts";
-import { SERVICE_CIDR_API } from "../../lib/model/service-cidr.ts";
+import { SERVICE_CIDR_API } from "../../lib/model/service.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Product } from "../import/import.ts";
 import { findSpeakerContainer, type Source, type SourceList } from "../import/input/find.ts";

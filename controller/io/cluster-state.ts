@@ -11,8 +11,8 @@ import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Namespace } from "../../lib/model/namespace.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
+import type { ServiceCidr } from "../../lib/model/service.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
 import { type RawNodeNetworks, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import {

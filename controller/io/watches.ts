@@ -8,7 +8,7 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { type Namespace, parseNamespace } from "../../lib/model/namespace.ts";
 import { type Node, type NodeAddressList, parseNode, parseNodeAddresses } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service-cidr.ts";
+import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/model/service.ts";
 import { parseSpeakerLease, SPEAKER_LEASE_SELECTOR, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { type PeerWithStatus, parsePeerWithStatus } from "../bgp/peer-status.ts";

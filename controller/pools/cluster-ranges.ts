@@ -2,7 +2,7 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { ServiceCidr } from "../../lib/model/service-cidr.ts";
+import type { ServiceCidr } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { overlap } from "./interval-set.ts";
 import type { AddressSets, PoolProblem } from "./pool-config.ts";

@@ -11,8 +11,7 @@ import {
 import type { Family, Ip } from "../../../lib/address/ip.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
-import { type Service, serviceKey } from "../../../lib/model/service.ts";
-import { parseServiceCidr } from "../../../lib/model/service-cidr.ts";
+import { parseServiceCidr, type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { FoundObject } from "../input/find.ts";
 import { addNote, addProblem, type Report } from "../input/report.ts";
 import { buildPoolObject, type NamedPool } from "./pools.ts";

@@ -16,7 +16,7 @@ import { fields, type Json } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
-import { parseServiceCidr } from "../../../lib/model/service-cidr.ts";
+import { parseServiceCidr } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
