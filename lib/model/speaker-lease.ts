@@ -11,6 +11,7 @@
 import { type Family, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { BGP_ANNOTATION } from "./bgp/report.ts";
+import { GONE_PEERS_ANNOTATION, type GonePeers } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
@@ -137,6 +138,8 @@ export interface SpeakerNodeInfo {
   readonly announcesDespiteExcludeLabel: boolean;
   /** Read only by the controller, through `parseRawNodeNetworks`, and never by speakers. Absent if there are none. */
   readonly foreignHosts?: ForeignHosts | undefined;
+  /** Read through `readGonePeers`, and never by speakers. Absent if there are none. */
+  readonly gonePeers?: GonePeers | undefined;
   /** The serialised BgpReport. Speakers do not read each other's. Absent while the cluster does not use BGP. */
   readonly bgpReport?: string | undefined;
   /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
@@ -248,6 +251,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [CONNECTIVITY_ANNOTATION]: JSON.stringify(Object.fromEntries(Object.entries(nodeInfo.connectivity).sort())),
     [ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
     [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
+    [GONE_PEERS_ANNOTATION]: JSON.stringify(nodeInfo.gonePeers ?? {}),
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
     ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
   };

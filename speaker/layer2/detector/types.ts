@@ -131,6 +131,8 @@ export interface Verdict {
    * disconnected.
    */
   readonly isKernelUnknown?: boolean;
+  /** This node probes the target continuously, and repeats the verdict while it lasts. */
+  readonly isWatcher?: boolean;
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**

@@ -76,10 +76,12 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   const { kind, addresses } = verdict;
   // The time since the target's last reply.
   const quietMs = now - (target.lastReplyMs ?? now);
+  const isWatcher = target.plan.watched;
   const report = {
     node: target.plan.node,
     interface: target.segment.interface,
     kind,
+    isWatcher,
     addresses,
     ...witnessCounts,
     quietMs,
@@ -93,7 +95,6 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
     verdict: canProbeNodeAddress(target) ? report : { ...report, isKernelUnknown: true },
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
-  const isWatcher = target.plan.watched;
   const witnesses = selectWitnesses(context.targets, target);
   if (isWatcher) context.nodesToProbe.push(...witnesses);
   target.verdict = {

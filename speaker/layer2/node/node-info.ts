@@ -6,11 +6,13 @@
 
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { findCondition } from "../../../lib/model/conditions.ts";
+import { GONE_PEERS_MAX } from "../../../lib/model/dead-nodes.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { InterfaceInfo } from "../candidates/interfaces.ts";
 import { connectivityToPublish, sameConnectivity } from "../peers/connectivity.ts";
 import { reachedPathsWithSpeaker, segmentNames } from "../peers/segment-names.ts";
+import type { Verdicts } from "../peers/verdicts.ts";
 import type { SpeakerState } from "./state.ts";
 
 /**
@@ -20,6 +22,7 @@ import type { SpeakerState } from "./state.ts";
 export function changedNodeInfo(before: SpeakerState, state: SpeakerState): SpeakerNodeInfo | undefined {
   // For each interface, whether other hosts reply to probes on it.
   const connectivity = connectivityToPublish(state);
+  const gone = gonePeers(state.verdicts);
   const isSame =
     state.interfaces === before.interfaces &&
     state.proxyReady === before.proxyReady &&
@@ -28,6 +31,7 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     state.segments === before.segments &&
     state.scan.hosts === before.scan.hosts &&
     state.scan.unanswered === before.scan.unanswered &&
+    gone.join() === gonePeers(before.verdicts).join() &&
     (!conflictsChanged(before, state) || hasScanFindings(state) === hasScanFindings(before)) &&
     sameConnectivity(connectivity, connectivityToPublish(before));
   // `linksLoaded` means that the interfaces have been read from the kernel.
@@ -46,7 +50,16 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     /** Whether the node may announce as a last resort while it has the exclude-from-external-load-balancers label. */
     announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
     foreignHosts: hasScanFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
+    gonePeers: gone.length === 0 ? undefined : { instance: state.instance, nodes: gone },
   };
+}
+
+/** Only a peer's three watchers report it. Otherwise one failure would make every speaker write its Lease twice. */
+function gonePeers(verdicts: Verdicts): readonly string[] {
+  const gone = [...verdicts.values()].filter(
+    ({ kind, actionable, isWatcher }) => kind === "gone" && actionable && isWatcher,
+  );
+  return [...new Set(gone.map(({ node }) => node))].sort().slice(0, GONE_PEERS_MAX);
 }
 
 /**

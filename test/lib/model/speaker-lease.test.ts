@@ -99,6 +99,7 @@ describe("the Lease of a speaker", () => {
       "berth.dev/hearing",
       "berth.dev/answers-excluded",
       "berth.dev/foreign-hosts",
+      "berth.dev/gone-peers",
     ]);
     expect(written.spec).not.toHaveProperty("holderIdentity");
   });

@@ -94,6 +94,7 @@ describe("verdicts", () => {
       node: "a",
       interface: "eth0",
       kind: "gone",
+      isWatcher: true,
       quietMs: expect.closeTo(340, 0),
       addresses: TARGETS,
       seen: 3,

@@ -1,0 +1,39 @@
+/** The names and formats with which speakers report dead nodes and the controller marks those nodes' pods not ready. */
+import { fields, parseJson, texts } from "./decode.ts";
+import type { Labels } from "./meta.ts";
+
+/** The setting markPodsNotReady is on while this ConfigMap exists in Berth's namespace. */
+export const MARK_PODS_CONFIG_MAP = "berth-mark-pods-not-ready";
+/** On the controller's Lease, a MarkPodsStatus. On a Service, see `hasOptedOutOfMarking`. */
+export const MARK_PODS_ANNOTATION = "berth.dev/mark-pods-not-ready";
+/** "forbidden": the setting is on, but the controller lacks a permission. Older controllers write no status. */
+export type MarkPodsStatus = "true" | "false" | "forbidden";
+/** The reason in the Ready condition of a pod that the controller has marked. */
+export const MARK_REASON = "BerthNodeUnreachable";
+
+/** On a speaker's Lease: GonePeers as JSON, or `{}` if there are none. Older speakers omit it. */
+export const GONE_PEERS_ANNOTATION = "berth.dev/gone-peers";
+export const GONE_PEERS_MAX = 64;
+
+/**
+ * The peers on which a speaker has the verdict `gone`, confirmed by witnesses. Such a peer may be alive on another
+ * network, in which case it keeps renewing its Lease. Without markPodsNotReady, only holders are probed, so a report
+ * ends a few seconds after their addresses have moved.
+ */
+export interface GonePeers {
+  /** The speaker process that wrote the report. The report is void once the Lease names another process. */
+  readonly instance: string;
+  /** Sorted. */
+  readonly nodes: readonly string[];
+}
+
+/** The nodes that a Lease reports as gone. `instance` is the process that the Lease names. */
+export function readGonePeers(annotations: Labels, instance: string): readonly string[] {
+  const report = fields(parseJson(annotations[GONE_PEERS_ANNOTATION] ?? "{}"));
+  return report["instance"] === instance ? texts(report["nodes"]).slice(0, GONE_PEERS_MAX) : [];
+}
+
+/** Any value but "true" opts a Service out, so that a misspelt "false" does not get its pods marked. */
+export function hasOptedOutOfMarking(annotations: Labels): boolean {
+  return (annotations[MARK_PODS_ANNOTATION] ?? "true").trim().toLowerCase() !== "true";
+}
