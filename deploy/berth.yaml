@@ -1506,11 +1506,11 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
-  # Only for `kubectl-berth explain`, which users can run in the controller's pod. EndpointSlices reveal only where pods
-  # run.
+  # To find the endpoints on a dead node, and for `kubectl-berth explain`, which users can run in the controller's pod.
+  # EndpointSlices reveal only where pods run.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
-    verbs: [list]
+    verbs: [list, watch]
   # get and patch let the controller update one Event for an ongoing problem.
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -1613,6 +1613,11 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch, create, patch]
+  # This ConfigMap turns on deploy/optional/mark-pods-not-ready.yaml. Without this rule, that feature stays off.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [berth-mark-pods-not-ready]
+    verbs: [list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -14,6 +14,7 @@ export const chartCopies: readonly (readonly [copy: string, source: string])[] =
   [chartManifestPath, manifestPath],
   [join(root, "charts/berth/files/defaults.yaml"), join(root, "charts/berth/values.yaml")],
   [join(root, "charts/berth/files/prometheus-rules.yaml"), join(root, "deploy/optional/prometheus-rules.yaml")],
+  [join(root, "charts/berth/files/mark-pods-not-ready.yaml"), join(root, "deploy/optional/mark-pods-not-ready.yaml")],
 ];
 
 const description = "everything it takes to run, except an IPPool (examples/first-pool.yaml).";

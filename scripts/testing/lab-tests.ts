@@ -33,6 +33,7 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
  */
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
+  "admission-pods": 20,
   announcing: 60,
   "bgp-bfd": 80,
   "bgp-changes": 150,

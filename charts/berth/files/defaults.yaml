@@ -43,6 +43,9 @@ controller:
   # Have speakers probe free pool addresses to detect other hosts using them. Disable this if your network treats it as
   # a scan.
   probeFreeAddresses: true
+  # When a node dies, mark its pods behind Berth's Services not ready, so that they stop getting traffic at once. Lets
+  # the controller read all pods and change their Ready condition.
+  markPodsNotReady: false
   # Additional environment variables: [{ name: …, value: … }]
   extraEnv: []
   resources: {}

@@ -35,8 +35,13 @@ so two nodes would announce the same address.
 {{- end }}
 {{- end }}
 
-{{- /* Prints a file from files/ with its namespace replaced. Arguments: the root context and the file name. */ -}}
+{{- /*
+Prints a file from files/ with its namespace replaced. The namespace is quoted, since it may look like a number, except
+within a service account's user name. Arguments: the root context and the file name.
+*/ -}}
 {{- define "berth.file" }}
 {{- $root := first . }}
-{{- $root.Files.Get (print "files/" (last .)) | replace "berth-system" (include "berth.namespace" $root | quote) }}
+{{- $name := include "berth.namespace" $root }}
+{{- $text := $root.Files.Get (print "files/" (last .)) | replace "berth-system" (quote $name) }}
+{{- $text | replace (print "serviceaccount:" (quote $name)) (print "serviceaccount:" $name) }}
 {{- end }}

@@ -68,6 +68,15 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "controller.ui=true": ["controller env.BERTH_UI: true"],
   "controller.probeFreeAddresses=false": ["controller env.BERTH_PROBE_FREE_ADDRESSES: false"],
+  "controller.markPodsNotReady=true": [
+    "ClusterRole berth-mark-pods-not-ready: new",
+    "ClusterRoleBinding berth-mark-pods-not-ready: new",
+    "ConfigMap berth-mark-pods-not-ready: new",
+    "Role berth-mark-pods-not-ready: new",
+    "RoleBinding berth-mark-pods-not-ready: new",
+    "ValidatingAdmissionPolicy berth-mark-pods-not-ready: new",
+    "ValidatingAdmissionPolicyBinding berth-mark-pods-not-ready: new",
+  ],
   "speaker.maxSurge=20": ["speaker spec.updateStrategy.rollingUpdate.maxSurge: 20"],
   "speaker.maxSurge=10%": ["speaker spec.updateStrategy.rollingUpdate.maxSurge: 10%"],
   "speaker.uplinkCheck=true": ["speaker env.BERTH_UPLINK_CHECK: true"],
@@ -113,6 +122,7 @@ const valuePaths = leavesOf(load(readFileSync(join(chartPath, "values.yaml"), "u
 const ALL_OBJECTS = [
   "bgp.passwordSecrets[0]=a",
   "pools[0].name=a,pools[0].addresses[0]=10.0.0.1",
+  "controller.markPodsNotReady=true",
   "controller.podDisruptionBudget.enabled=true",
   "networkpolicies.enabled=true",
   "prometheus.podMonitor.enabled=true",
@@ -210,11 +220,14 @@ describe("the chart", () => {
     ]);
   });
 
-  test.each(["lb", "123"])("namespaceOverride %s replaces berth-system in every object", async (name) => {
-    const moved = await render(ALL_OBJECTS, "--set-string", `namespaceOverride=${name}`);
-    const expected = JSON.stringify(await render(ALL_OBJECTS)).replaceAll("berth-system", name);
-    expect(moved).toEqual(JSON.parse(expected));
-  });
+  test.each(["lb", "123", "berth-system-2"])(
+    "namespaceOverride %s replaces berth-system in every object",
+    async (name) => {
+      const moved = await render(ALL_OBJECTS, "--set-string", `namespaceOverride=${name}`);
+      const expected = JSON.stringify(await render(ALL_OBJECTS)).replaceAll("berth-system", name);
+      expect(moved).toEqual(JSON.parse(expected));
+    },
+  );
 
   test("a null value means the default, at every level", async () => {
     await using folder = await mkdtempDisposable(join(tmpdir(), "berth-values-"));
@@ -296,6 +309,11 @@ describe("the chart", () => {
       "PrometheusRule berth metadata.annotations.note: a",
       "PrometheusRule berth metadata.labels.release: mine",
     ]);
+  });
+
+  test("controller.markPodsNotReady adds the objects of deploy/optional unchanged", async () => {
+    const original = objectsOf(readFileSync(join(chartPath, "../../deploy/optional/mark-pods-not-ready.yaml"), "utf8"));
+    expect(await render(["controller.markPodsNotReady=true"])).toEqual({ ...plain, ...original });
   });
 
   test.each(effects)("$set has exactly the intended effect", async ({ set, changes }) => {

@@ -21,10 +21,12 @@ export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
 }
 
 /**
- * Sends one merge patch with a token that may have no read permission, and returns the response whatever its status.
+ * Sends one merge patch, or an array as a JSON patch, with a token that may have no read permission. Returns the response
+ * whatever its status.
  */
 export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiResponse> {
-  const headers = { authorization: `Bearer ${token}`, "content-type": "application/merge-patch+json" };
+  const type = Array.isArray(patch) ? "json" : "merge";
+  const headers = { authorization: `Bearer ${token}`, "content-type": `application/${type}-patch+json` };
   return ask({ method: "PATCH", path, timeout: 10_000, headers }, JSON.stringify(patch));
 }
 
