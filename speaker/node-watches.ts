@@ -6,11 +6,14 @@
 import type { Informer, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
-import type { Json } from "../lib/model/decode.ts";
+import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
+import { type Json, parseMeta } from "../lib/model/decode.ts";
 import { LAYER2_GROUP_SELECTOR } from "../lib/model/layer2-group.ts";
-import { type NextAddresses, parseNextAddresses, readNextAddressesAnnotation } from "../lib/model/next-addresses.ts";
+import { NEXT_ADDRESSES_ANNOTATION, type NextAddresses, parseNextAddresses } from "../lib/model/next-addresses.ts";
 import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
 import {
+  COMPONENT_LABEL,
+  CONTROLLER_COMPONENT,
   LEASE_SELECTOR,
   nodeOfLeaseKey,
   parseSpeakerLease,
@@ -23,7 +26,9 @@ export type NodeWatchEvent =
   /** `NodeObjectInfo` has the fields of a Node that affect announcing, such as its labels and readiness. */
   | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
   /** The addresses that the controller will allocate next, so that speakers can check that they are unused. */
-  | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] };
+  | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
+  /** Whether markPodsNotReady is working, for which the death of any peer must be detected, not only of a holder. */
+  | { readonly type: "probe-all-peers"; readonly isEnabled: boolean };
 
 /** Which Nodes and Leases are watched: only this node's, or all that a member of the layer 2 group needs. */
 export type WatchScope = "own" | "group";
@@ -48,11 +53,18 @@ interface CachedNode {
   readonly logLevel: string | undefined;
 }
 
+/** What is cached of the controller's Lease. An older controller omits the annotations. */
+interface ControllerLease {
+  readonly nextAddresses: string;
+  readonly marksPods: boolean;
+}
+
+const NO_CONTROLLER: ControllerLease = { nextAddresses: "", marksPods: false };
+
 interface ScopedInformers {
   readonly scope: WatchScope;
   readonly nodes: Informer<CachedNode>;
-  /** Of the controller's Lease, only the annotation that lists the addresses to be allocated next is cached. */
-  readonly leases: Informer<SpeakerLease | string>;
+  readonly leases: Informer<SpeakerLease | ControllerLease>;
   /** The keys in the two caches. */
   readonly nodeKeys: Set<string>;
   readonly leaseKeys: Set<string>;
@@ -64,7 +76,7 @@ export class NodeWatches {
   /** Replaces `#current` once it has synced. */
   #next: ScopedInformers | undefined;
   /** Most renewals of the controller's Lease leave this unchanged. */
-  #nextAddresses = "";
+  #controller = NO_CONTROLLER;
 
   /** `onSynced` is called twice, once for each of the first two informers. */
   constructor(options: NodeWatchOptions, onSynced: () => void) {
@@ -122,7 +134,7 @@ export class NodeWatches {
         scope === "own"
           ? { fieldSelector: `metadata.name=${speakerLeaseName(node)}` }
           : { labelSelector: `${LEASE_SELECTOR},${LAYER2_GROUP_SELECTOR}` },
-      parse: (raw: Json) => parseSpeakerLease(raw) ?? readNextAddressesAnnotation(raw),
+      parse: (raw: Json) => parseSpeakerLease(raw) ?? parseControllerLease(raw),
     };
     const scoped: ScopedInformers = {
       scope,
@@ -144,7 +156,7 @@ export class NodeWatches {
     previous.leaseKeys.delete(`${namespace}/${speakerLeaseName(node)}`);
     for (const key of previous.nodeKeys.union(next.nodeKeys)) this.#reportNode(key);
     for (const key of previous.leaseKeys.union(next.leaseKeys)) this.#reportLease(key);
-    if (next.scope === "own") this.#reportNextAddresses("");
+    if (next.scope === "own") this.#reportController(NO_CONTROLLER);
     onScope(next.scope);
   }
 
@@ -157,15 +169,27 @@ export class NodeWatches {
   #reportLease(key: string): void {
     const lease = this.#current.leases.get(key);
     const node = nodeOfLeaseKey(key);
-    if (typeof lease === "string") this.#reportNextAddresses(lease);
+    if (lease !== undefined && "marksPods" in lease) this.#reportController(lease);
     else if (node !== undefined) this.#options.onLease(node, lease);
   }
 
-  #reportNextAddresses(annotation: string): void {
-    if (annotation === this.#nextAddresses) return;
-    this.#nextAddresses = annotation;
-    this.#options.post({ type: "next-addresses", next: parseNextAddresses(annotation) });
+  #reportController(lease: ControllerLease): void {
+    const { post } = this.#options;
+    const before = this.#controller;
+    this.#controller = lease;
+    if (lease.nextAddresses !== before.nextAddresses)
+      post({ type: "next-addresses", next: parseNextAddresses(lease.nextAddresses) });
+    if (lease.marksPods !== before.marksPods) post({ type: "probe-all-peers", isEnabled: lease.marksPods });
   }
+}
+
+function parseControllerLease(raw: Json): ControllerLease | undefined {
+  const meta = parseMeta(raw);
+  if (meta?.labels[COMPONENT_LABEL] !== CONTROLLER_COMPONENT) return undefined;
+  return {
+    nextAddresses: meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "",
+    marksPods: meta.annotations[MARK_PODS_ANNOTATION] === "true",
+  };
 }
 
 function parseCachedNode(raw: Json): CachedNode | undefined {

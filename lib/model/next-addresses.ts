@@ -4,9 +4,8 @@
  * Service gets it. The list is written with the regular Lease renewal, so it costs no extra requests.
  */
 import { formatRange, type IpRange, parseRange } from "../address/range.ts";
-import { asText, fields, items, type Json, parseJson, parseMeta, texts } from "./decode.ts";
+import { asText, fields, items, parseJson, texts } from "./decode.ts";
 import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
-import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "./speaker-lease.ts";
 
 export const NEXT_ADDRESSES_ANNOTATION = "berth.dev/next-addresses";
 
@@ -43,16 +42,6 @@ export function serializeNextAddresses(pools: readonly NextAddresses[], bytesMax
     texts.push(text);
   }
   return `[${texts.join()}]`;
-}
-
-/**
- * Returns the annotation from the controller's Lease, or "" if it is missing, as with an older controller. Returns
- * undefined for any other Lease.
- */
-export function readNextAddressesAnnotation(raw: Json): string | undefined {
-  const meta = parseMeta(raw);
-  if (meta?.labels[COMPONENT_LABEL] !== CONTROLLER_COMPONENT) return undefined;
-  return meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "";
 }
 
 /** Parses the annotation. Invalid entries are skipped, so their addresses are not probed. */

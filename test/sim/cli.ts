@@ -30,7 +30,8 @@ const startedAt = performance.now();
 const combined = new Transcript();
 let failed = 0;
 for (let seed = first; seed < first + runs; seed++) {
-  const run = randomRun({ seed, addresses6: 1, recordsTranscript: true, ...options });
+  // Even and odd seeds already differ in when they heal, so the setting alternates in pairs.
+  const run = randomRun({ seed, probesAllPeers: seed % 4 >= 2, addresses6: 1, recordsTranscript: true, ...options });
   combined.append(seed, run.digest);
   if (run.violations.length === 0) continue;
   failed += 1;

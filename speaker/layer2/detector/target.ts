@@ -199,12 +199,13 @@ export function canBeDeclaredFailed(target: Target): boolean {
 
 /**
  * The VIPs that this node can probe. IPv6 probes need link-local addresses on both sides. If that rules out all of the
- * target's VIPs, its node address is probed in their place.
+ * target's VIPs, or it has none and `probesNodeAddress` is set, its node address is probed in their place.
  */
 export function probeableVips(target: Target): readonly string[] {
   const { plan, segment } = target;
-  if (plan.vips.length === 0 || (plan.linkLocal !== "" && segment.linkLocal !== "")) return plan.vips;
-  const vips = plan.vips.filter((address) => !address.includes(":"));
+  if (plan.vips.length === 0 && plan.probesNodeAddress !== true) return plan.vips;
+  const canProbeIpv6 = plan.linkLocal !== "" && segment.linkLocal !== "";
+  const vips = canProbeIpv6 ? plan.vips : plan.vips.filter((address) => !address.includes(":"));
   return vips.length === 0 && target.hasKernelReplied ? [nodeAddress(target)] : vips;
 }
 

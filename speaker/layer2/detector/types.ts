@@ -52,6 +52,11 @@ export interface TargetPlan {
    */
   readonly watched: boolean;
   /**
+   * Probe the target's node address continuously while it has no VIPs, so that its pods can be marked not ready if it
+   * dies. This does not depend on the target's endpoints: marking removes them, and the verdict must outlast that.
+   */
+  readonly probesNodeAddress?: boolean;
+  /**
    * The target counts when deciding which side of a network partition is the majority. True for a gateway and for a
    * node whose speaker's Lease has not expired, so that nodes that are switched off cannot block a takeover.
    */

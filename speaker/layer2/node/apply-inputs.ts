@@ -86,6 +86,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "next-addresses":
       batch.state = { ...batch.state, scan: { ...batch.state.scan, next: input.next } };
       break;
+    case "probe-all-peers":
+      batch.state = { ...batch.state, probesAllPeers: input.isEnabled };
+      break;
     case "synced":
       batch.state = { ...batch.state, synced: true };
       break;

@@ -58,6 +58,7 @@ export function initialSpeakerState(
     verdicts: new Map(),
     brokenPaths: new Map(),
     scan: INITIAL_SCAN,
+    probesAllPeers: false,
     gateways: new Map(),
     sentWatchPlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
     view: initialView(node, instance),

@@ -119,6 +119,8 @@ export interface SpeakerState {
   readonly brokenPaths: BrokenPaths;
   /** The probing of the addresses that will be allocated next, to find hosts that already use them. */
   readonly scan: ScanState;
+  /** Peers that hold no address are probed continuously too. See TargetPlan.probesNodeAddress. */
+  readonly probesAllPeers: boolean;
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
   /**

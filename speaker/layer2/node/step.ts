@@ -193,6 +193,7 @@ function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean 
     state.interfaces !== before.interfaces ||
     state.arpIgnore !== before.arpIgnore ||
     state.gateways !== before.gateways ||
+    state.probesAllPeers !== before.probesAllPeers ||
     state.brokenPaths !== before.brokenPaths
   );
 }

@@ -171,7 +171,11 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const nonVotingHolders = all.filter((host) => host.vips.length > 0 && !voters.has(host.node));
   const nonVoters = new Set(nonVotingHolders.map((host) => host.node));
   const watched = nodesWatchedBy(state.node, [...voters], [...nonVoters]);
-  const plans = all.map((host) => ({ ...host, watched: watched.has(host.node) }));
+  const plans = all.map((host) => ({
+    ...host,
+    watched: watched.has(host.node),
+    ...(state.probesAllPeers && watched.has(host.node) ? { probesNodeAddress: true } : {}),
+  }));
   const gateway = state.gateways.get(own.name);
   return {
     interface: own.name,

@@ -2,8 +2,9 @@
 import { describe, expect, test } from "@jest/globals";
 import { readGonePeers } from "../../../lib/model/dead-nodes.ts";
 import { injectFault } from "../random/faults.ts";
+import { describeRun, randomRun } from "../random/random-run.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { FOR_LONG_MS, settledCluster } from "./fixtures.ts";
+import { allViolations, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
 /** Returns `reporter>peer` for every report in the API server. */
 function reports(cluster: Cluster): readonly string[] {
@@ -32,5 +33,44 @@ describe("reports of gone peers", () => {
     const { cluster, holder, others } = settledCluster({ addresses: 8 });
     injectFault(cluster, "dead-port", holder, FOR_LONG_MS);
     expect(reportsDuring(cluster, 5_000)).toEqual(others.map((node) => `${node}>${holder}`));
+  });
+});
+
+describe("with markPodsNotReady", () => {
+  const SEEDS = [1, 2, 3, 4, 5];
+
+  test.each(SEEDS)("a dead node that holds no address is reported within 2 s (seed %i)", (seed) => {
+    const { cluster, holder, others } = settledCluster({ seed, probesAllPeers: true });
+    const [dead = "", other] = others;
+    injectFault(cluster, "power", dead, FOR_LONG_MS);
+    cluster.run(2_000);
+    expect(reports(cluster)).toEqual([`${holder}>${dead}`, `${other}>${dead}`].sort());
+    expect(cluster.moves).toEqual([]);
+  });
+
+  test("a report lasts until the node replies again, although its addresses have moved", () => {
+    const { cluster, holder, others } = settledCluster({ probesAllPeers: true });
+    injectFault(cluster, "dead-port", holder, 30_000);
+    for (let second = 1; second < 30; second++) {
+      cluster.run(1_000);
+      expect(reports(cluster)).toEqual(others.map((node) => `${node}>${holder}`));
+    }
+    cluster.run(3_000);
+    expect(reports(cluster)).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test.each(["crash", "freeze", "cut-off", "api-down", "sigterm", "rolling-update", "lossy"] as const)(
+    "no node is reported during the fault %s",
+    (fault) => {
+      const { cluster, holder } = settledCluster({ probesAllPeers: true });
+      injectFault(cluster, fault, holder, 15_000);
+      expect(reportsDuring(cluster, 25_000)).toEqual([]);
+    },
+  );
+
+  test.each(SEEDS)("the election keeps its guarantees under random faults (seed %i)", (seed) => {
+    const run = randomRun({ seed, nodes: 3, addresses: 2, faults: 8, probesAllPeers: true });
+    expect(run.violations.length === 0 ? "" : describeRun(run)).toBe("");
   });
 });

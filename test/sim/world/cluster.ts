@@ -34,6 +34,8 @@ export interface ClusterOptions {
   readonly hosts?: boolean;
   /** Each node's monotonic clock runs fast or slow by up to this fraction. Default 0. */
   readonly drift?: number;
+  /** The speakers probe as they do with markPodsNotReady. Default false. */
+  readonly probesAllPeers?: boolean;
   /** A deliberately broken rule, to check that the simulation detects it. */
   readonly mutation?: Mutation;
   /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
@@ -178,6 +180,7 @@ export class Cluster {
       onExit: (exited) => this.#forget(exited),
     });
     this.processes.set(node, [...(this.processes.get(node) ?? []), process]);
+    if (this.#options.probesAllPeers === true) process.post({ type: "probe-all-peers", isEnabled: true });
     if (this.#paused.has(node)) process.pause();
     return process;
   }
