@@ -1,48 +1,14 @@
 /**
- * Tracks the BGP reports in the speakers' Leases, and which speakers are alive. A report is void once its Lease has not
+ * Tracks the BGP reports in the speakers' Leases. A report is void once its Lease has not
  * been renewed for LEASE_EXPIRY_MS. Mutated in place and uses no clock.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { AddressSet } from "../../lib/model/bgp/address-set.ts";
-import { BGP_ANNOTATION, type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
-import { asText, fields, type Json } from "../../lib/model/decode.ts";
-import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
-import {
-  LEASE_EXPIRY_MS,
-  LEAVING_ANNOTATION,
-  parseRawNodeNetworks,
-  type RawNodeNetworks,
-} from "../../lib/model/speaker-lease.ts";
+import { type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
+import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
+import type { LeaseSummary } from "../leases/summary.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import { RouteIndex } from "./route-index.ts";
-
-/** What the controller keeps of a speaker's Lease. See SpeakerLease for the fields. */
-export interface LeaseSummary extends RawNodeNetworks {
-  readonly instance: string;
-  readonly renewTime: string;
-  readonly leaving: boolean;
-  /** The unparsed BgpReport. */
-  readonly bgpJson: string | undefined;
-  readonly mayLeaveLayer2: boolean;
-  readonly layer2Label: string | undefined;
-}
-
-export function parseLeaseSummary(raw: Json): LeaseSummary | undefined {
-  const networks = parseRawNodeNetworks(raw);
-  const spec = fields(fields(raw)["spec"]);
-  const meta = fields(fields(raw)["metadata"]);
-  const annotations = fields(meta["annotations"]);
-  return (
-    networks && {
-      ...networks,
-      instance: asText(spec["holderIdentity"]) ?? "",
-      renewTime: asText(spec["renewTime"]) ?? "",
-      leaving: annotations[LEAVING_ANNOTATION] === "true",
-      bgpJson: asText(annotations[BGP_ANNOTATION]),
-      mayLeaveLayer2: annotations[LAYER2_KEY] === "false",
-      layer2Label: asText(fields(meta["labels"])[LAYER2_KEY]),
-    }
-  );
-}
 
 export interface Speaker {
   readonly node: string;
@@ -63,11 +29,13 @@ export interface SpeakerSummary {
 interface Entry extends Speaker {
   readonly report: BgpReport | undefined;
   readonly lease: LeaseSummary;
-  /** In monotonic milliseconds. Undefined once the Lease has expired. */
-  readonly expiresMs: number | undefined;
+  readonly isExpired: boolean;
+  /** The Lease's age counts from this time at the earliest, in monotonic milliseconds. */
+  readonly countFromMs: number;
 }
 
 export class BgpReports {
+  readonly #renewals: LeaseTracker;
   /** By node. Bounded by the number of Leases. */
   readonly #entries = new Map<string, Entry>();
   /** The routes of the live speakers. */
@@ -77,35 +45,53 @@ export class BgpReports {
   #summary: SpeakerSummary | undefined;
 
   /** The age of the existing Leases is unknown, so each gets the full time to be renewed. */
-  constructor(leases: readonly LeaseSummary[], nowMs: number) {
-    for (const lease of leases) this.#record(lease.node, lease, nowMs, false);
+  constructor(leases: readonly LeaseSummary[], renewals: LeaseTracker, nowMs: number) {
+    this.#renewals = renewals;
+    for (const lease of leases.filter(({ instance }) => instance !== "")) {
+      const report = parseBgpReport(lease.bgpJson, lease.instance);
+      const entry = { node: lease.node, lease, report, isConfirmed: false, isExpired: false, countFromMs: nowMs };
+      this.#replace(lease.node, entry);
+    }
   }
 
   /** Call it when a node's Lease changes or is deleted. Returns whether that can change any status. */
-  update(node: string, lease: LeaseSummary | undefined, nowMs: number): boolean {
-    return this.#record(node, lease, nowMs, true);
+  update(node: string, lease: LeaseSummary | undefined, isRenewal: boolean): boolean {
+    const before = this.#entries.get(node);
+    if (lease === undefined || lease.instance === "") {
+      if (before !== undefined) this.#replace(node, undefined);
+      return before !== undefined;
+    }
+    const isSameReport = before?.lease.instance === lease.instance && before.lease.bgpJson === lease.bgpJson;
+    const isConfirmed = isRenewal || before?.isConfirmed === true;
+    const isExpired = !isRenewal && before?.isExpired === true;
+    const isSame = isSameReport && before.lease.leaving === lease.leaving;
+    if (isSame && before.isConfirmed === isConfirmed && before.isExpired === isExpired) return false;
+    const report = isSameReport ? before.report : parseBgpReport(lease.bgpJson, lease.instance);
+    const countFromMs = before?.countFromMs ?? Number.NEGATIVE_INFINITY;
+    this.#replace(node, { node, lease, report, isConfirmed, isExpired, countFromMs });
+    return true;
   }
 
-  /** The Leases that are due to expire. */
-  overdue(nowMs: number): readonly LeaseSummary[] {
-    return [...this.#entries.values()].filter((entry) => isOverdue(entry, nowMs)).map(({ lease }) => lease);
+  /** The nodes whose Leases are due to expire. */
+  overdue(nowMs: number): readonly string[] {
+    return this.#live().flatMap((entry) => (this.#expiryMs(entry) <= nowMs ? entry.node : []));
   }
 
   /** When the next Lease is due to expire; Infinity if none is live. */
   nextExpiryMs(): number {
-    return Math.min(...this.#live().map(({ expiresMs }) => expiresMs ?? Number.POSITIVE_INFINITY));
+    return Math.min(...this.#live().map((entry) => this.#expiryMs(entry)));
   }
 
   /** Voids the node's report, unless its Lease is no longer overdue. */
   expire(node: string, nowMs: number): void {
     const entry = this.#entries.get(node);
-    if (entry !== undefined && isOverdue(entry, nowMs)) this.#replace(node, { ...entry, expiresMs: undefined });
+    if (entry !== undefined && this.#expiryMs(entry) <= nowMs) this.#replace(node, { ...entry, isExpired: true });
   }
 
   /** Gives a live Lease the full time again, because its renewals may have failed or been missed. */
   postponeExpiry(node: string, nowMs: number): void {
     const entry = this.#entries.get(node);
-    if (entry?.expiresMs !== undefined) this.#entries.set(node, { ...entry, expiresMs: nowMs + LEASE_EXPIRY_MS });
+    if (entry !== undefined) this.#entries.set(node, { ...entry, countFromMs: nowMs });
   }
 
   /** The live speakers that are not shutting down, sorted by node. A change of routes alone keeps the array. */
@@ -144,25 +130,11 @@ export class BgpReports {
   }
 
   #live(): Entry[] {
-    return [...this.#entries.values()].filter(({ expiresMs }) => expiresMs !== undefined);
+    return [...this.#entries.values()].filter(({ isExpired }) => !isExpired);
   }
 
-  #record(node: string, lease: LeaseSummary | undefined, nowMs: number, isConfirmed: boolean): boolean {
-    const before = this.#entries.get(node);
-    if (lease === undefined || lease.instance === "") {
-      if (before !== undefined) this.#replace(node, undefined);
-      return before !== undefined;
-    }
-    const isSameReport = before?.lease.instance === lease.instance && before.lease.bgpJson === lease.bgpJson;
-    const isSame = isSameReport && before.lease.leaving === lease.leaving;
-    // Other processes also write to the Lease, which is no sign of life.
-    if (isSame && before.lease.renewTime === lease.renewTime) return false;
-    const report = isSameReport ? before.report : parseBgpReport(lease.bgpJson, lease.instance);
-    const entry = { node, lease, report, isConfirmed, expiresMs: nowMs + LEASE_EXPIRY_MS };
-    const isRenewal = isSame && before.isConfirmed && before.expiresMs !== undefined;
-    if (isRenewal) this.#entries.set(node, entry);
-    else this.#replace(node, entry);
-    return !isRenewal;
+  #expiryMs({ node, countFromMs }: Entry): number {
+    return Math.max(this.#renewals.renewedMs(node), countFromMs) + LEASE_EXPIRY_MS;
   }
 
   #replace(node: string, after: Entry | undefined): void {
@@ -178,16 +150,12 @@ export class BgpReports {
   }
 }
 
-function isOverdue({ expiresMs }: Entry, nowMs: number): boolean {
-  return expiresMs !== undefined && expiresMs <= nowMs;
-}
-
 function routesOf(entry: Entry | undefined): AddressSet | undefined {
-  return entry?.expiresMs === undefined ? undefined : entry.report?.announced;
+  return entry?.isExpired === false ? entry.report?.announced : undefined;
 }
 
 /** A fingerprint of the entry's part in `speakers`. */
 function withoutRoutes(entry: Entry | undefined): string {
-  if (entry?.expiresMs === undefined || entry.lease.leaving) return "";
+  if (entry === undefined || entry.isExpired || entry.lease.leaving) return "";
   return JSON.stringify([entry.isConfirmed, { ...entry.report, announced: undefined }]);
 }

@@ -90,7 +90,12 @@ export class App {
       namespace: options.namespace,
     });
     const isActive = () => this.#working && this.#leader.isLeading();
-    this.#layer2 = new Layer2Reconciler({ ...options, ...this.#watches, isActive });
+    this.#layer2 = new Layer2Reconciler({
+      ...options,
+      ...this.#watches,
+      renewals: this.#controller.renewals,
+      isActive,
+    });
     this.#page = options.startPage?.({
       namespace: options.namespace,
       watches: this.#watches,

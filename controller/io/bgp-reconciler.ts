@@ -7,7 +7,6 @@
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { speakerLeasePath } from "../../lib/kube/path.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
@@ -17,14 +16,17 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { type PeerWithStatus, planPeerStatus } from "../bgp/peer-status.ts";
-import { BgpReports, type LeaseSummary, parseLeaseSummary, type Speaker } from "../bgp/reports.ts";
+import { BgpReports, type Speaker } from "../bgp/reports.ts";
 import { planVipStatus } from "../bgp/vip-status.ts";
+import type { LeaseSummary } from "../leases/summary.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import { bgpAddressesUnannounced, bgpSessions, bgpSessionsEstablished } from "../metrics.ts";
 import type { Warning } from "../plan/events.ts";
 import { isBeingReleased } from "../plan/vip-release.ts";
 import { announcementMode, usesBgp } from "../view/bgp.ts";
+import { hasUnseenRenewal } from "./read-lease.ts";
 import type { Cache } from "./watches.ts";
-import { ignoreNotFound, patchStatus } from "./writes.ts";
+import { patchStatus } from "./writes.ts";
 
 /** Per object. */
 const MIN_WRITE_INTERVAL_MS = 1_000;
@@ -42,6 +44,7 @@ export interface BgpReconcilerDeps {
   /** The namespace of the speakers' Leases. */
   readonly namespace: string;
   readonly leases: Cache<LeaseSummary>;
+  readonly renewals: LeaseTracker;
   readonly vips: Cache<VirtualIP>;
   /** Empty if the manifest is from before BGP mode. */
   readonly bgpPeers: Cache<PeerWithStatus>;
@@ -101,11 +104,11 @@ export class BgpReconciler {
   }
 
   /** `key` is the Lease's `namespace/name`. */
-  onLease(key: string): void {
+  onLease(key: string, isRenewal: boolean): void {
     const node = nodeOfLeaseKey(key);
     if (this.#reports === undefined || node === undefined) return;
-    const { leases, clock, enqueue } = this.#deps;
-    if (this.#reports.update(node, leases.get(key), clock.monotonicMs())) enqueue("bgp:scan");
+    const { leases, enqueue } = this.#deps;
+    if (this.#reports.update(node, leases.get(key), isRenewal)) enqueue("bgp:scan");
   }
 
   /** Call it when the API server fails to respond, since the speakers probably cannot renew their Leases either. */
@@ -152,10 +155,10 @@ export class BgpReconciler {
   }
 
   #startOrStopTracking(): void {
-    const { bgpPeers, leases, clock, enqueue } = this.#deps;
+    const { bgpPeers, leases, renewals, clock, enqueue } = this.#deps;
     if (this.#addresses.size === 0 && bgpPeers.list().length === 0) this.clear();
     else if (this.#reports === undefined) {
-      this.#reports = new BgpReports(leases.list(), clock.monotonicMs());
+      this.#reports = new BgpReports(leases.list(), renewals, clock.monotonicMs());
       enqueue("bgp:expire");
     }
   }
@@ -181,13 +184,10 @@ export class BgpReconciler {
     return DONE;
   }
 
-  /** Reads each overdue Lease before expiring it, because a stalled watch looks the same as a dead speaker. */
   async #expireLeases(reports: BgpReports): Promise<Outcome> {
-    const { api, clock, namespace } = this.#deps;
-    for (const { node, renewTime } of reports.overdue(clock.monotonicMs())) {
-      const path = speakerLeasePath(namespace, node);
-      const current = parseLeaseSummary((await ignoreNotFound(api.get(path))) ?? null);
-      if (current !== undefined && current.renewTime !== renewTime) reports.postponeExpiry(node, clock.monotonicMs());
+    const { clock } = this.#deps;
+    for (const node of reports.overdue(clock.monotonicMs())) {
+      if (await hasUnseenRenewal(this.#deps, node)) reports.postponeExpiry(node, clock.monotonicMs());
       else {
         reports.expire(node, clock.monotonicMs());
         this.#deps.enqueue("bgp:scan");

@@ -11,6 +11,7 @@ import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
+import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -18,6 +19,7 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import { beginCreation, endCreation, isClaimedByOtherService } from "../allocation/allocations.ts";
 import { formatNextAddresses } from "../allocation/next-addresses.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
+import { LeaseTracker } from "../leases/tracker.ts";
 import * as metrics from "../metrics.ts";
 import { problemsReportedBySpeakers } from "../plan/address-warnings.ts";
 import { plannedCreations, vipWrites } from "../plan/effects.ts";
@@ -64,6 +66,8 @@ const REPAIR_MEMORY_MS = 600_000;
 const NO_SPEAKER_MS = 30_000;
 
 export class Controller {
+  /** The renewals of the speakers' Leases. A standby tracks them too. */
+  readonly renewals = new LeaseTracker();
   readonly #deps: ControllerDeps;
   readonly #cluster: ClusterState;
   readonly #vipReconciler: VipReconciler;
@@ -87,7 +91,7 @@ export class Controller {
   constructor(deps: ControllerDeps) {
     this.#deps = deps;
     this.#poolWriter = new PoolWriter(deps);
-    this.#bgp = new BgpReconciler(deps);
+    this.#bgp = new BgpReconciler({ ...deps, renewals: this.renewals });
     const enqueue = (key: string): void => {
       // Skip the key of a pool for which a delayed reconcile is already scheduled.
       if (!this.#poolWriter.isQueued(key)) deps.enqueue(key);
@@ -168,10 +172,13 @@ export class Controller {
   }
 
   onLease(key: string): void {
-    this.#speakerSeenMs = this.#deps.clock.monotonicMs();
+    const { leases, clock } = this.#deps;
+    const node = nodeOfLeaseKey(key);
+    const isRenewal = node !== undefined && this.renewals.observe(node, leases.get(key), clock.monotonicMs());
+    this.#speakerSeenMs = clock.monotonicMs();
     if (!this.#active) return;
     this.#cluster.onLease(key);
-    this.#bgp.onLease(key);
+    this.#bgp.onLease(key, isRenewal);
   }
 
   onBgpPeer(name: string): void {

@@ -14,7 +14,8 @@ import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/mod
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import type { LeaseSummary } from "../bgp/reports.ts";
+import type { LeaseSummary } from "../leases/summary.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import { type GroupCandidate, planLayer2Group } from "../pools/layer2-group.ts";
 import type { Cache } from "./watches.ts";
 import { ignoreNotFound } from "./writes.ts";
@@ -27,6 +28,7 @@ export interface Layer2ReconcilerDeps {
   /** The namespace of the speakers' Leases. */
   readonly namespace: string;
   readonly leases: Cache<LeaseSummary>;
+  readonly renewals: LeaseTracker;
   readonly nodes: Cache<NodeAddressList>;
   readonly pools: Cache<IPPool>;
   /** This process is the leader, and its caches have synced. */
@@ -36,8 +38,6 @@ export interface Layer2ReconcilerDeps {
 export class Layer2Reconciler {
   readonly #deps: Layer2ReconcilerDeps;
   readonly #loop: Loop;
-  /** By node, the last renewal and when this process saw it. Bounded by the number of Leases. */
-  readonly #renewals = new Map<string, { readonly renewTime: string; readonly seenMs: number }>();
   /** By node, the input of the last plan. */
   #planned = new Map<string, GroupCandidate>();
   #group: ReadonlySet<string> = new Set();
@@ -62,12 +62,7 @@ export class Layer2Reconciler {
   /** `key` is the Lease's `namespace/name`. */
   onLease(key: string): void {
     const node = nodeOfLeaseKey(key);
-    if (node === undefined) return;
-    const renewTime = this.#leaseOf(node)?.renewTime;
-    if (renewTime === undefined) this.#renewals.delete(node);
-    else if (renewTime !== this.#renewals.get(node)?.renewTime)
-      this.#renewals.set(node, { renewTime, seenMs: this.#deps.clock.monotonicMs() });
-    this.onNode(node);
+    if (node !== undefined) this.onNode(node);
   }
 
   /**
@@ -116,7 +111,7 @@ export class Layer2Reconciler {
   }
 
   #candidate({ node, instance, leaving, interfacesJson, mayLeaveLayer2, layer2Label }: LeaseSummary): GroupCandidate {
-    const isFresh = this.#deps.clock.monotonicMs() < (this.#renewals.get(node)?.seenMs ?? 0) + LEASE_EXPIRY_MS;
+    const isFresh = this.#deps.clock.monotonicMs() < this.#deps.renewals.renewedMs(node) + LEASE_EXPIRY_MS;
     return {
       node,
       labels: this.#deps.nodes.get(node)?.labels ?? {},

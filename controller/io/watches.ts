@@ -12,7 +12,7 @@ import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../../lib/
 import { parseSpeakerLease, SPEAKER_LEASE_SELECTOR, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { type PeerWithStatus, parsePeerWithStatus } from "../bgp/peer-status.ts";
-import { type LeaseSummary, parseLeaseSummary } from "../bgp/reports.ts";
+import { type LeaseSummary, parseLeaseSummary } from "../leases/summary.ts";
 import { parseServiceWithRelevantAnnotations } from "../rules/relevant-annotations.ts";
 
 /** The part of an Informer that the controller reads from. */

@@ -188,12 +188,15 @@ export function isSamePod(left: string, right: string): boolean {
   return pod.length > 1 && right.startsWith(pod);
 }
 
+/** The fields of a Lease that a renewal changes. */
+export type Renewal = Pick<SpeakerLease, "instance" | "renewTime">;
+
 /**
  * Whether the node's active process has renewed the Lease between the two versions. Other writes are no sign of life: a
  * process that waits to take over sets `nextInstance`, and older speakers annotate the Leases of other nodes. Any
  * different renewTime counts, even an earlier one, because clocks get adjusted and etcd can be restored from a backup.
  */
-export function isRenewed(before: SpeakerLease, after: SpeakerLease): boolean {
+export function isRenewed(before: Renewal, after: Renewal): boolean {
   return before.instance !== after.instance || before.renewTime !== after.renewTime;
 }
 

@@ -2,11 +2,12 @@
 import { BgpReconciler } from "../../../controller/io/bgp-reconciler.ts";
 import { ClusterState } from "../../../controller/io/cluster-state.ts";
 import { createWatches } from "../../../controller/io/watches.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import type { PatchType } from "../../../lib/kube/api.ts";
 import { createLoop, DONE } from "../../../lib/kube/reconcile-loop.ts";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
-import { INTERFACES_ANNOTATION, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
+import { INTERFACES_ANNOTATION, nodeOfLeaseKey, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
 import { silentLogger as log } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { serviceBody } from "../../controller/scenarios/service-body.ts";
@@ -90,7 +91,14 @@ function startController(api: StatusApi, clock: FakeTime) {
     ...{ onService: ignore, onPool: ignore, onNamespace: ignore, onNode: ignore, onServiceCidr: ignore },
     onSynced: ignore,
     onVip: (name: string) => isLeader && [bgp.onVip(name), cluster.onVip(name)],
-    onLease: (key: string) => isLeader && [cluster.onLease(key), bgp.onLease(key)],
+    onLease: (key: string) => {
+      const isRenewal = shared.renewals.observe(
+        nodeOfLeaseKey(key) ?? "",
+        watches.leases.get(key),
+        clock.monotonicMs(),
+      );
+      return isLeader && [cluster.onLease(key), bgp.onLease(key, isRenewal)];
+    },
     onBgpPeer: (name: string) => isLeader && bgp.onPeer(name),
   };
   const watches = createWatches(api, NAMESPACE, handlers, deps);
@@ -104,6 +112,7 @@ function startController(api: StatusApi, clock: FakeTime) {
     api,
     clock,
     namespace: NAMESPACE,
+    renewals: new LeaseTracker(),
     enqueue: (key: string) => loop.add(key),
     warn: ignore,
   };

@@ -5,8 +5,8 @@
  */
 import { setImmediate as settled } from "node:timers/promises";
 import { parsePeerWithStatus } from "../../../controller/bgp/peer-status.ts";
-import { parseLeaseSummary } from "../../../controller/bgp/reports.ts";
 import { Controller } from "../../../controller/io/controller.ts";
+import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
 import type { Warning } from "../../../controller/plan/events.ts";
 import { parseServiceWithRelevantAnnotations } from "../../../controller/rules/relevant-annotations.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
@@ -103,6 +103,7 @@ export class ControllerProcess {
       classLess,
       namespace: "berth-system",
     });
+    for (const key of this.#caches.get("leases")?.keys() ?? []) this.#controller.onLease(key);
     this.#controller.begin();
   }
 

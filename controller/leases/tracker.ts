@@ -1,0 +1,37 @@
+/**
+ * Records when this process saw each node's Lease renewed. Everything in the controller that asks whether a speaker is
+ * alive uses it, each with its own timeout. Times are monotonic milliseconds. Mutated in place and uses no clock.
+ */
+import { isRenewed, type Renewal } from "../../lib/model/speaker-lease.ts";
+
+interface Entry {
+  readonly renewal: Renewal;
+  readonly renewedMs: number;
+}
+
+export class LeaseTracker {
+  /** By node. Bounded by the number of Leases. */
+  readonly #entries = new Map<string, Entry>();
+
+  /** Call it for every version of a Lease, and with undefined once it is deleted. Returns whether it was renewed. */
+  observe(node: string, lease: Renewal | undefined, nowMs: number): boolean {
+    if (lease === undefined) {
+      this.#entries.delete(node);
+      return false;
+    }
+    if (!this.isUnseen(node, lease)) return false;
+    this.#entries.set(node, { renewal: { instance: lease.instance, renewTime: lease.renewTime }, renewedMs: nowMs });
+    return true;
+  }
+
+  /** When the Lease was last renewed, or first seen. -Infinity if the node has none. */
+  renewedMs(node: string): number {
+    return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Whether this version of the Lease has a renewal that `observe` has not been given. */
+  isUnseen(node: string, lease: Renewal): boolean {
+    const before = this.#entries.get(node);
+    return before === undefined || isRenewed(before.renewal, lease);
+  }
+}
