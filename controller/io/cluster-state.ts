@@ -29,6 +29,7 @@ import { poolOf } from "../allocation/allocator.ts";
 import { type AssumeCache, createAssumeCache } from "../allocation/assume-cache.ts";
 import { knownForeignMac } from "../allocation/foreign-host.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
+import { LeaseTracker } from "../leases/tracker.ts";
 import { isManagedByBerth } from "../plan/plan.ts";
 import type { PlanContext } from "../plan/problems.ts";
 import { clusterRanges, reservedClusterIps } from "../pools/cluster-ranges.ts";
@@ -52,6 +53,7 @@ export interface Caches extends ReservedAddressCaches {
 }
 
 export interface ClusterStateDeps extends Caches {
+  readonly renewals: LeaseTracker;
   /**
    * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (pools or namespace labels changed, so retry
    * all Services that wait for an address) and `freed` (an address may have become available).
@@ -80,7 +82,7 @@ export class ClusterState {
   /** `requestersOf` returns the pending Services (`namespace/name`) that request a VirtualIP's address. */
   constructor(deps: ClusterStateDeps, requestersOf: (name: string) => readonly string[]) {
     this.#deps = deps;
-    this.#reservedSource = new ReservedAddressSource(deps);
+    this.#reservedSource = new ReservedAddressSource(deps, deps.renewals);
     this.#requestersOf = requestersOf;
     this.services = createAssumeCache<Service>((key) => deps.services.get(key));
     this.vips = createAssumeCache<VirtualIP>((name) => deps.vips.get(name));
@@ -199,12 +201,12 @@ export class ClusterState {
 
   onLease(key: string): void {
     const lease = this.#deps.leases.get(key);
-    const wasLeaseExpired = lease !== undefined && this.#reservedSource.recordRenewal(lease);
+    const isReportBack = lease !== undefined && this.#reservedSource.isReportMissing(lease);
     const leaseChanged = this.#updateFingerprint(
       `lease/${key.slice(key.lastIndexOf("/") + 1)}`,
       lease && leaseFingerprint(lease),
     );
-    if (leaseChanged || wasLeaseExpired) this.#invalidateAllocator();
+    if (leaseChanged || isReportBack) this.#invalidateAllocator();
   }
 
   /** Applies the result of our own write or read before the watch delivers it. */
@@ -350,7 +352,9 @@ export class ClusterState {
 
 /** The planning input that a newly elected controller would build from these caches. */
 export function buildPlanContext(caches: Caches): PlanContext {
-  const state = new ClusterState({ ...caches, enqueue: () => undefined }, () => []);
+  const renewals = new LeaseTracker();
+  for (const lease of caches.leases.list()) renewals.observe(lease.node, lease, caches.clock.monotonicMs());
+  const state = new ClusterState({ ...caches, renewals, enqueue: () => undefined }, () => []);
   state.load();
   return state.planContext();
 }

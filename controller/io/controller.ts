@@ -37,7 +37,7 @@ import { type ExecutorDeps, executePlan } from "./executor.ts";
 import { PoolWriter } from "./pool-writer.ts";
 import { VipReconciler } from "./vip-reconciler.ts";
 
-export interface ControllerDeps extends ClusterStateDeps {
+export interface ControllerDeps extends Omit<ClusterStateDeps, "renewals"> {
   readonly leases: BgpReconcilerDeps["leases"];
   readonly bgpPeers: BgpReconcilerDeps["bgpPeers"];
   readonly api: KubeApi;
@@ -60,7 +60,7 @@ const MIN_REPAIR_INTERVAL_MS = 1_000;
 /** How long a repair is remembered. A second overwrite within this time suggests another program, not a manual edit. */
 const REPAIR_MEMORY_MS = 600_000;
 /**
- * If no speaker's Lease changes for this long, no speaker is assumed to be running. This period spans several Lease
+ * If no speaker's Lease is renewed for this long, no speaker is assumed to be running. This period spans several Lease
  * renewals, and is longer than a speaker takes to restart, in case the cluster has only one speaker.
  */
 const NO_SPEAKER_MS = 30_000;
@@ -82,23 +82,24 @@ export class Controller {
   readonly #lastRepairMs = new Map<string, number>();
   /** True between `begin` and `end`: this process is the leader and has loaded the cluster's state. */
   #active = false;
-  /** When any speaker's Lease last changed, or when this process became leader. */
-  #speakerSeenMs = 0;
+  #activeSinceMs = 0;
   #lacksSpeakers = false;
   /** How often this process has seen etcd restored from a backup. */
   #restoreCount = 0;
 
   constructor(deps: ControllerDeps) {
     this.#deps = deps;
+    const { renewals } = this;
     this.#poolWriter = new PoolWriter(deps);
-    this.#bgp = new BgpReconciler({ ...deps, renewals: this.renewals });
+    this.#bgp = new BgpReconciler({ ...deps, renewals });
     const enqueue = (key: string): void => {
       // Skip the key of a pool for which a delayed reconcile is already scheduled.
       if (!this.#poolWriter.isQueued(key)) deps.enqueue(key);
     };
-    this.#cluster = new ClusterState({ ...deps, enqueue }, (name) => this.#pending.requestersOf(name));
+    this.#cluster = new ClusterState({ ...deps, renewals, enqueue }, (name) => this.#pending.requestersOf(name));
     this.#vipReconciler = new VipReconciler(this.#cluster, {
       ...deps,
+      renewals,
       isLeader: () => this.#executorDeps.isLeader(),
       isRouted: (vip) => this.#bgp.isRouted(vip),
       enqueueServices: (keys) => this.#enqueueServices(keys),
@@ -122,7 +123,7 @@ export class Controller {
    */
   begin(): void {
     this.#active = true;
-    this.#speakerSeenMs = this.#deps.clock.monotonicMs();
+    this.#activeSinceMs = this.#deps.clock.monotonicMs();
     this.#lacksSpeakers = false;
     // The BGP reports come first, because `load` can already release addresses.
     this.#bgp.load();
@@ -175,7 +176,6 @@ export class Controller {
     const { leases, clock } = this.#deps;
     const node = nodeOfLeaseKey(key);
     const isRenewal = node !== undefined && this.renewals.observe(node, leases.get(key), clock.monotonicMs());
-    this.#speakerSeenMs = clock.monotonicMs();
     if (!this.#active) return;
     this.#cluster.onLease(key);
     this.#bgp.onLease(key, isRenewal);
@@ -219,7 +219,8 @@ export class Controller {
       if (now - repairedMs >= REPAIR_MEMORY_MS) this.#lastRepairMs.delete(key);
     if (!this.#active) return;
     this.#cluster.sweep(now);
-    const lacksSpeakers = now - this.#speakerSeenMs >= NO_SPEAKER_MS && this.#deps.nodes.list().length > 0;
+    const speakerSeenMs = Math.max(this.renewals.latestRenewalMs, this.#activeSinceMs);
+    const lacksSpeakers = now - speakerSeenMs >= NO_SPEAKER_MS && this.#deps.nodes.list().length > 0;
     if (lacksSpeakers !== this.#lacksSpeakers) {
       this.#lacksSpeakers = lacksSpeakers;
       for (const name of this.#cluster.allocations.vips.keys())

@@ -5,9 +5,7 @@
  * The check reads the holder's Node and the Lease of its speaker (Berth's agent on that node). Each node is checked at
  * most once every two seconds.
  */
-import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath, speakerLeasePath } from "../../lib/kube/path.ts";
-import { parseMeta } from "../../lib/model/decode.ts";
+import { apiPath } from "../../lib/kube/path.ts";
 import {
   evaluateHolder,
   HOLDER_CHECK_MS,
@@ -15,6 +13,7 @@ import {
   type LeaseReads,
   recordLeaseRead,
 } from "../plan/vip-release.ts";
+import { hasUnseenRenewal, type LeaseReadDeps } from "./read-lease.ts";
 import { ignoreNotFound } from "./writes.ts";
 
 export interface HolderChecker {
@@ -36,7 +35,8 @@ interface CachedCheck {
   readonly status: Promise<HolderStatus>;
 }
 
-export function createHolderChecker(api: KubeApi, namespace: string, clock: { monotonicMs(): number }): HolderChecker {
+export function createHolderChecker(deps: LeaseReadDeps, clock: { monotonicMs(): number }): HolderChecker {
+  const { api, renewals } = deps;
   /** By node. Bounded by the number of nodes that hold an address that is being released. */
   const entries = new Map<string, CachedCheck>();
 
@@ -46,10 +46,8 @@ export function createHolderChecker(api: KubeApi, namespace: string, clock: { mo
   ): Promise<{ status: HolderStatus; reads: LeaseReads | undefined }> {
     const nodeObject = await ignoreNotFound(api.get(apiPath("v1", "nodes", { name: node })));
     if (nodeObject === undefined) return { status: evaluateHolder(false, before), reads: before };
-    const path = speakerLeasePath(namespace, node);
-    const lease = await ignoreNotFound(api.get(path));
-    const version = lease === undefined ? "" : (parseMeta(lease)?.resourceVersion ?? "");
-    const reads = recordLeaseRead(before, version, clock.monotonicMs());
+    const renewedMs = (await hasUnseenRenewal(deps, node)) ? clock.monotonicMs() : renewals.renewedMs(node);
+    const reads = recordLeaseRead(before, renewedMs, clock.monotonicMs());
     return { status: evaluateHolder(true, reads), reads };
   }
 

@@ -1,6 +1,6 @@
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { speakerLeasePath } from "../../lib/kube/path.ts";
-import { parseRenewal } from "../leases/summary.ts";
+import { parseRenewal } from "../../lib/model/speaker-lease.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { ignoreNotFound } from "./writes.ts";
 

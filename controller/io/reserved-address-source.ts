@@ -8,6 +8,7 @@ import type { Ip } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import {
   allReservedAddresses,
   awaitedNodes,
@@ -40,14 +41,14 @@ const FOREIGN_HOSTS_TTL_MS = 60_000;
 export class ReservedAddressSource {
   readonly #caches: ReservedAddressCaches;
   #history = EMPTY_HISTORY;
-  /** When each Lease that reports foreign hosts was last seen to change, by node. Bounded by the number of Leases. */
-  readonly #renewedMs = new Map<string, number>();
+  readonly #renewals: LeaseTracker;
   /** The nodes whose foreign hosts were included in the last `read`. */
   #reportingNodes: ReadonlySet<string> = new Set();
   /** The wall time at which the last `read`'s `unknownSubnets` may become outdated. */
   #unknownUntilMs = Number.POSITIVE_INFINITY;
 
-  constructor(caches: ReservedAddressCaches) {
+  constructor(caches: ReservedAddressCaches, renewals: LeaseTracker) {
+    this.#renewals = renewals;
     this.#caches = caches;
   }
 
@@ -89,15 +90,9 @@ export class ReservedAddressSource {
     );
   }
 
-  /**
-   * Call it on every Lease change, including renewals. Returns true if the Lease's foreign hosts had expired and now
-   * count again, in which case `read` must be called again.
-   */
-  recordRenewal({ node, foreignHostsJson }: RawNodeNetworks): boolean {
-    const wasExpired = this.#renewedMs.has(node) && !this.#isRecentlyRenewed(node);
-    if (foreignHostsJson === "") this.#renewedMs.delete(node);
-    else this.#renewedMs.set(node, this.#caches.clock.monotonicMs());
-    return wasExpired;
+  /** Whether the Lease's foreign hosts count, although the last `read` left them out. It must then be called again. */
+  isReportMissing(lease: RawNodeNetworks): boolean {
+    return this.#hasCurrentReport(lease) && !this.#reportingNodes.has(lease.node);
   }
 
   /**
@@ -116,28 +111,19 @@ export class ReservedAddressSource {
 
   reset(): void {
     this.#history = EMPTY_HISTORY;
-    this.#renewedMs.clear();
     this.#reportingNodes = new Set();
   }
 
   #probeReports(): readonly RawNodeNetworks[] {
-    const { nodes, leases } = this.#caches;
-    return leases
-      .list()
-      .filter(
-        ({ node, foreignHostsJson }) =>
-          foreignHostsJson !== "" && nodes.get(node) !== undefined && this.#isRecentlyRenewed(node),
-      );
+    return this.#caches.leases.list().filter((lease) => this.#hasCurrentReport(lease));
   }
 
-  /**
-   * A controller that has just become leader has seen no renewals yet. It therefore assumes that a node's Lease was
-   * renewed at the time of the first call for that node.
-   */
+  #hasCurrentReport({ node, foreignHostsJson }: RawNodeNetworks): boolean {
+    return foreignHostsJson !== "" && this.#caches.nodes.get(node) !== undefined && this.#isRecentlyRenewed(node);
+  }
+
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
-    const renewedMs = this.#renewedMs.get(node);
-    if (renewedMs === undefined) this.#renewedMs.set(node, now);
-    return now - (renewedMs ?? now) < FOREIGN_HOSTS_TTL_MS;
+    return now - this.#renewals.renewedMs(node) < FOREIGN_HOSTS_TTL_MS;
   }
 }

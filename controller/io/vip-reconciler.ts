@@ -7,7 +7,6 @@
  * - A quarantined VirtualIP is deleted when its time is up. Until then it blocks an address that a host outside the
  *   cluster uses.
  */
-import type { KubeApi } from "../../lib/kube/api.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -24,6 +23,7 @@ import { isMovingToOtherPool } from "../rules/pool-source.ts";
 import { isInNoPool, remainingQuarantineMs } from "../rules/quarantine.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { createHolderChecker, type HolderChecker } from "./holder-checker.ts";
+import type { LeaseReadDeps } from "./read-lease.ts";
 import { deleteVip, removeVipFinalizer, writeVipCondition } from "./writes.ts";
 
 /** The wall clock may be adjusted, so a long quarantine is checked at this interval. */
@@ -31,14 +31,11 @@ const QUARANTINE_RECHECK_MS = 600_000;
 /** How often to check a VirtualIP that lists no Services although a Service's status still has the address. */
 const CLAIMED_RECHECK_MS = 60_000;
 
-export interface VipReconcilerDeps {
-  readonly api: KubeApi;
+export interface VipReconcilerDeps extends LeaseReadDeps {
   readonly clock: Clock;
   readonly log: Logger;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** The namespace of the speakers' Leases. */
-  readonly namespace: string;
   isLeader(): boolean;
   /** Whether a live speaker still announces a BGP route to the address. */
   isRouted(vip: VirtualIP): boolean;
@@ -55,7 +52,7 @@ export class VipReconciler {
   constructor(cluster: ClusterState, deps: VipReconcilerDeps) {
     this.#cluster = cluster;
     this.#deps = deps;
-    this.#holderChecker = createHolderChecker(deps.api, deps.namespace, deps.clock);
+    this.#holderChecker = createHolderChecker(deps, deps.clock);
   }
 
   /** Forgets old observations of the speakers' Leases. */

@@ -2,15 +2,10 @@
 import { BGP_ANNOTATION } from "../../lib/model/bgp/report.ts";
 import { asText, fields, type Json } from "../../lib/model/decode.ts";
 import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
-import {
-  LEAVING_ANNOTATION,
-  parseRawNodeNetworks,
-  type RawNodeNetworks,
-  type Renewal,
-} from "../../lib/model/speaker-lease.ts";
+import { LEAVING_ANNOTATION, parseRawNodeNetworks, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 
 /** See SpeakerLease for the fields. */
-export interface LeaseSummary extends RawNodeNetworks, Renewal {
+export interface LeaseSummary extends RawNodeNetworks {
   readonly leaving: boolean;
   /** The unparsed BgpReport. */
   readonly bgpJson: string | undefined;
@@ -25,16 +20,10 @@ export function parseLeaseSummary(raw: Json): LeaseSummary | undefined {
   return (
     networks && {
       ...networks,
-      ...parseRenewal(raw),
       leaving: annotations[LEAVING_ANNOTATION] === "true",
       bgpJson: asText(annotations[BGP_ANNOTATION]),
       mayLeaveLayer2: annotations[LAYER2_KEY] === "false",
       layer2Label: asText(fields(meta["labels"])[LAYER2_KEY]),
     }
   );
-}
-
-export function parseRenewal(raw: Json): Renewal {
-  const spec = fields(fields(raw)["spec"]);
-  return { instance: asText(spec["holderIdentity"]) ?? "", renewTime: asText(spec["renewTime"]) ?? "" };
 }

@@ -12,6 +12,7 @@ interface Entry {
 export class LeaseTracker {
   /** By node. Bounded by the number of Leases. */
   readonly #entries = new Map<string, Entry>();
+  #latestRenewalMs = Number.NEGATIVE_INFINITY;
 
   /** Call it for every version of a Lease, and with undefined once it is deleted. Returns whether it was renewed. */
   observe(node: string, lease: Renewal | undefined, nowMs: number): boolean {
@@ -21,12 +22,18 @@ export class LeaseTracker {
     }
     if (!this.isUnseen(node, lease)) return false;
     this.#entries.set(node, { renewal: { instance: lease.instance, renewTime: lease.renewTime }, renewedMs: nowMs });
+    this.#latestRenewalMs = nowMs;
     return true;
   }
 
   /** When the Lease was last renewed, or first seen. -Infinity if the node has none. */
   renewedMs(node: string): number {
     return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** When any Lease was last renewed, including those deleted since. */
+  get latestRenewalMs(): number {
+    return this.#latestRenewalMs;
   }
 
   /** Whether this version of the Lease has a renewal that `observe` has not been given. */

@@ -24,22 +24,17 @@ export const HOLDER_CHECK_MS = 2_000;
  */
 const MAX_READ_GAP_MS = 5_000;
 
-/** Summarises successive reads of one speaker's Lease. */
+/** Summarises successive reads of one speaker's Lease. Times are monotonic milliseconds. */
 export interface LeaseReads {
-  /** resourceVersion, or "" while there is no Lease. */
-  readonly version: string;
-  /**
-   * When this version was first read, in monotonic milliseconds. Reset whenever two reads are more than MAX_READ_GAP_MS
-   * apart.
-   */
+  /** The later of the last renewal and the start of the reads, which restart after a gap of over MAX_READ_GAP_MS. */
   readonly sinceMs: number;
   /** When the Lease was last read. */
   readonly lastMs: number;
 }
 
-export function recordLeaseRead(before: LeaseReads | undefined, version: string, now: number): LeaseReads {
-  const isContinuous = before?.version === version && now - before.lastMs <= MAX_READ_GAP_MS;
-  return { version, sinceMs: isContinuous ? before.sinceMs : now, lastMs: now };
+export function recordLeaseRead(before: LeaseReads | undefined, renewedMs: number, now: number): LeaseReads {
+  const isContinuous = before !== undefined && now - before.lastMs <= MAX_READ_GAP_MS;
+  return { sinceMs: isContinuous ? Math.max(before.sinceMs, renewedMs) : now, lastMs: now };
 }
 
 export function isExpired(reads: LeaseReads): boolean {

@@ -191,6 +191,11 @@ export function isSamePod(left: string, right: string): boolean {
 /** The fields of a Lease that a renewal changes. */
 export type Renewal = Pick<SpeakerLease, "instance" | "renewTime">;
 
+export function parseRenewal(raw: Json): Renewal {
+  const spec = fields(fields(raw)["spec"]);
+  return { instance: asText(spec["holderIdentity"]) ?? "", renewTime: asText(spec["renewTime"]) ?? "" };
+}
+
 /**
  * Whether the node's active process has renewed the Lease between the two versions. Other writes are no sign of life: a
  * process that waits to take over sets `nextInstance`, and older speakers annotate the Leases of other nodes. Any
@@ -219,9 +224,8 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
   return {
     meta,
     node: meta.name.slice(NAME_PREFIX.length),
-    instance: asText(spec["holderIdentity"]) ?? "",
+    ...parseRenewal(raw),
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
-    renewTime: asText(spec["renewTime"]) ?? "",
     nodeInfo: {
       interfaces: parseInterfaces(annotations[INTERFACES_ANNOTATION] ?? "[]"),
       proxyReady: annotations[PROXY_READY_ANNOTATION] !== "false",
@@ -298,7 +302,7 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
 }
 
 /** The unparsed network annotations of a speaker's Lease. The Lease changes every few seconds, but these rarely do. */
-export interface RawNodeNetworks {
+export interface RawNodeNetworks extends Renewal {
   readonly node: string;
   /** The Lease's, in RFC 3339 format. */
   readonly creationTimestamp: string;
@@ -313,11 +317,13 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   if (!name.startsWith(NAME_PREFIX)) return undefined;
   const annotations = fields(meta["annotations"]);
   const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
-  const instance = asText(fields(fields(raw)["spec"])["holderIdentity"]) ?? "";
+  const { instance, renewTime } = parseRenewal(raw);
   const foreignHostsJson = asText(annotations[FOREIGN_HOSTS_ANNOTATION]) ?? "";
   const isFromCurrentInstance = instance !== "" && fields(parseJson(foreignHostsJson))["instance"] === instance;
   return {
     node: name.slice(NAME_PREFIX.length),
+    instance,
+    renewTime,
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
     foreignHostsJson: isFromCurrentInstance ? foreignHostsJson : "",

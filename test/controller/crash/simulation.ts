@@ -244,7 +244,8 @@ export class ControllerProcess {
    */
   sweep(isSpeakerAlive = true): void {
     if (this.dead) return;
-    if (isSpeakerAlive) this.#controller.onLease("berth-system/berth-speaker-elsewhere");
+    const renewal = { instance: "pod/1", renewTime: String(this.#now()) };
+    if (isSpeakerAlive) this.#controller.renewals.observe("elsewhere", renewal, this.#now());
     this.#controller.sweep();
   }
 

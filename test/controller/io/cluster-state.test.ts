@@ -2,6 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { beginCreation } from "../../../controller/allocation/allocations.ts";
 import { ClusterState } from "../../../controller/io/cluster-state.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { parseConditions } from "../../../lib/model/conditions.ts";
@@ -32,6 +33,7 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
       namespaces: noCache,
       nodes: noCache,
       leases: noCache,
+      renewals: new LeaseTracker(),
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       enqueue: (key) => {
         told.push(key);

@@ -5,10 +5,12 @@ import { controllerCommand, readControllerFlags } from "../../../controller/flag
 import { Controller } from "../../../controller/io/controller.ts";
 import { createHolderChecker } from "../../../controller/io/holder-checker.ts";
 import { createWarningSender } from "../../../controller/io/warnings.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { asText, fields, type Json } from "../../../lib/model/decode.ts";
 import type { Service } from "../../../lib/model/service.ts";
+import { parseRenewal } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { assigned, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
@@ -40,14 +42,24 @@ const notFound = () => {
 
 describe("holder checker", () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms };
-  const lease = (version: string): Json => ({ metadata: { name: "berth-speaker-n1", resourceVersion: version } });
+  const lease = (renewTime: string, resourceVersion = renewTime): Json => ({
+    metadata: { name: "berth-speaker-n1", resourceVersion },
+    spec: { renewTime },
+  });
+
+  /** The watch has delivered the renewal "5". */
+  function checker(api: KubeApi) {
+    const renewals = new LeaseTracker();
+    renewals.observe("n1", parseRenewal(lease("5")), 0);
+    return createHolderChecker({ api, namespace: "berth-system", renewals }, clock);
+  }
 
   async function findings(
     answer: Answer,
     times: readonly number[],
   ): Promise<{ found: readonly string[]; calls: readonly string[] }> {
     const { api, calls } = scripted(answer);
-    const holders = createHolderChecker(api, "berth-system", clock);
+    const holders = checker(api);
     const found: string[] = [];
     for (const at of times) {
       clock.ms = at;
@@ -78,6 +90,12 @@ describe("holder checker", () => {
     expect(new Set(found)).toEqual(new Set(["holding"]));
   });
 
+  test("does not take another program's write to the Lease for a renewal", async () => {
+    let version = 0;
+    const { found } = await findings(() => lease("5", String(version++)), [0, 4000, 8000, 12_000]);
+    expect(found.at(-1)).toBe("lease-expired");
+  });
+
   test("treats a holder as gone when its Node is deleted", async () => {
     expect((await findings(notFound, [0])).found).toEqual(["node-gone"]);
   });
@@ -94,7 +112,7 @@ describe("holder checker", () => {
     const { api, calls } = scripted(() => {
       throw new KubeError("api-timeout", "no answer");
     });
-    const holders = createHolderChecker(api, "berth-system", clock);
+    const holders = checker(api);
     await expect(holders.check("n1", 0)).rejects.toMatchObject({ code: "api-timeout" });
     await settled();
     await expect(holders.check("n1", 10)).rejects.toMatchObject({ code: "api-timeout" });

@@ -48,39 +48,42 @@ describe("releasing a VirtualIP", () => {
     expect(holderOf(vipOf("10.0.0.1", undefined, holder === undefined ? {} : { holder }))).toBe(node);
   });
 
-  const read = (...reads: readonly (readonly [version: string, atMs: number])[]) =>
-    reads.reduce<LeaseReads | undefined>((before, [version, at]) => recordLeaseRead(before, version, at), undefined);
+  const read = (...reads: readonly (readonly [renewedMs: number, atMs: number])[]) =>
+    reads.reduce<LeaseReads | undefined>(
+      (before, [renewedMs, at]) => recordLeaseRead(before, renewedMs, at),
+      undefined,
+    );
 
   test.each([
-    { name: "a Lease is not expired after a single read", reads: read(["5", 0]), expired: false },
+    { name: "a Lease is not expired after a single read", reads: read([0, 0]), expired: false },
     {
       name: "a Lease unchanged for just under 10 s is not expired",
-      reads: read(["5", 0], ["5", 4000], ["5", 8000], ["5", 9999]),
+      reads: read([0, 0], [0, 4000], [0, 8000], [0, 9999]),
       expired: false,
     },
     {
       name: "a Lease unchanged for 10 s is expired",
-      reads: read(["5", 0], ["5", 4000], ["5", 8000], ["5", 10_000]),
+      reads: read([0, 0], [0, 4000], [0, 8000], [0, 10_000]),
       expired: true,
     },
     {
       name: "a Lease renewed between reads is not expired",
-      reads: read(["5", 0], ["5", 4000], ["6", 8000], ["6", 10_000]),
+      reads: read([0, 0], [0, 4000], [7000, 8000], [7000, 10_000]),
       expired: false,
     },
     {
       name: "a Lease missing for 10 s is expired",
-      reads: read(["", 0], ["", 4000], ["", 8000], ["", 12_000]),
+      reads: read([-Infinity, 0], [-Infinity, 4000], [-Infinity, 8000], [-Infinity, 12_000]),
       expired: true,
     },
     {
       name: "an API server outage does not count towards expiry",
-      reads: read(["5", 0], ["5", 4000], ["5", 30_000]),
+      reads: read([0, 0], [0, 4000], [0, 30_000]),
       expired: false,
     },
     {
       name: "a Lease is not expired in the first seconds after an outage",
-      reads: read(["5", 0], ["5", 30_000], ["5", 34_000]),
+      reads: read([0, 0], [0, 30_000], [0, 34_000]),
       expired: false,
     },
   ])("$name", ({ reads, expired }) => {

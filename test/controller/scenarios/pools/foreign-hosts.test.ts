@@ -100,6 +100,17 @@ describe("ignores reports that could wrongly exhaust a pool", () => {
     expect(scene.addresses("second")).toEqual(["10.0.0.12"]);
   });
 
+  test("a dead speaker whose Lease is annotated by the controller", async () => {
+    scene.renew("n1", { "10.0.0.10": HOST });
+    for (let at = 0; at < 8; at++) await scene.settle(15_000);
+    const path = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases/berth-speaker-n1";
+    const body = { metadata: { annotations: { "berth.dev/layer2": "false" } } };
+    scene.api.call({ verb: "patch", path, body, patch: "merge" });
+    scene.service("web");
+    await scene.settle();
+    expect(scene.addresses("web")).toEqual(["10.0.0.10"]);
+  });
+
   test("a deleted Node, and malformed reports", async () => {
     scene.speaker("n2", ["10.0.0.0/24"]);
     scene.renew("n2", { "10.0.0.11": HOST });
