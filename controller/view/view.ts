@@ -36,7 +36,7 @@ export interface ClusterView {
 export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs">;
 
 /** How far a live Lease may lag behind the newest one. Speakers renew theirs every 3 s. */
-const MAX_LEASE_LAG_MS = 15_000;
+export const MAX_LEASE_LAG_MS = 15_000;
 /** How far this machine's clock may be off. */
 const MAX_CLOCK_SKEW_MS = 60_000;
 
@@ -44,13 +44,18 @@ const MAX_CLOCK_SKEW_MS = 60_000;
  * Returns a test for whether a Lease has expired: its renewal time lags well behind the newest Lease, or far behind
  * this machine's clock.
  */
-export function createLeaseExpiryCheck({ speakers, controller, wallMs }: LeaseView): (renewTime: string) => boolean {
-  const times = [...speakers.map((speaker) => speaker.renewTime), controller?.renewTime ?? ""].map(Date.parse);
-  const newest = Math.max(...times.filter((time) => !Number.isNaN(time)));
+export function createLeaseExpiryCheck(view: LeaseView): (renewTime: string) => boolean {
+  const newest = newestRenewalMs(view);
   return (renewTime) => {
     const renewed = Date.parse(renewTime);
-    return Number.isNaN(renewed) || newest - renewed > MAX_LEASE_LAG_MS || wallMs - renewed > MAX_CLOCK_SKEW_MS;
+    return Number.isNaN(renewed) || newest - renewed > MAX_LEASE_LAG_MS || view.wallMs - renewed > MAX_CLOCK_SKEW_MS;
   };
+}
+
+/** The time of the latest renewal of any of Berth's Leases, or -Infinity if there is none. */
+export function newestRenewalMs({ speakers, controller }: LeaseView): number {
+  const times = [...speakers.map((speaker) => speaker.renewTime), controller?.renewTime ?? ""].map(Date.parse);
+  return Math.max(...times.filter((time) => !Number.isNaN(time)));
 }
 
 /** Whether a controller is the leader. Without one, no Service gets an address. */
