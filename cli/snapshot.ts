@@ -33,6 +33,7 @@ export interface Backends {
 
 export interface Snapshot extends ClusterView, Backends {
   readonly services: readonly ServiceDetails[];
+  readonly slices: Backends["slices"];
   /** Undefined if the account may not list them. */
   readonly bgpPeers: readonly BGPPeer[] | undefined;
 }

@@ -4,6 +4,7 @@ import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
 import { renderFindings } from "../doctor/render.ts";
 import { renderExplanation } from "../explain/render.ts";
 import { readCluster } from "../io/cluster.ts";
+import { withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
 import { readClusterEnvironment } from "../io/environment.ts";
 import { explainSubject } from "../io/explain.ts";
 import { checkReachability } from "../io/reachability.ts";
@@ -30,7 +31,7 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
     .action(async ({ output }: OutputOptions) => {
       const { api } = await openSession();
       // `true` allows a cluster in which Berth is not installed yet.
-      const cluster = await readCluster(api, true);
+      const cluster = await withEndpointsOnDeadNodes(api, await readCluster(api, true));
       const environment = await readClusterEnvironment(api);
       const findings = [
         ...runChecks(cluster, environment),

@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { buildStatus } from "../../controller/view/status.ts";
 import { readCluster } from "../io/cluster.ts";
+import { withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
 import type { OpenSession } from "../io/session.ts";
 import { colourise, type OutputOptions, printResult } from "../io/terminal.ts";
 import { renderStatus } from "../output/render.ts";
@@ -22,7 +23,7 @@ export function addStatusCommand(program: Command, openSession: OpenSession): vo
       // Unlike kubectl, ignore the context's namespace: an overview must not hide problems unless asked to.
       const scope = allNamespaces || !namespace ? undefined : namespace;
       const { api } = await openSession();
-      const snapshot = await readCluster(api);
+      const snapshot = await withEndpointsOnDeadNodes(api, await readCluster(api));
       const status = buildStatus(snapshot, scope);
       printResult(output, status, () => renderStatus(status, output === "wide", snapshot.wallMs, colourise));
       if (scope !== undefined && output !== "json" && output !== "yaml" && status.addresses.length === 0)

@@ -6,6 +6,7 @@
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
+import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
 import { buildStatus, outsidePoolProblems } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
@@ -120,6 +121,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
     ...checkLayer2GroupSize(snapshot),
+    ...checkMarkPods(snapshot),
     ...problems,
     ...checkReturnRoutes(snapshot),
     ...checkExternalIps(snapshot),
@@ -173,6 +175,12 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
       message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : preInstallMessage}`,
     };
   });
+}
+
+function checkMarkPods(snapshot: Snapshot): readonly Finding[] {
+  if (snapshot.controller?.markPods === "forbidden")
+    return [{ isGood: false, message: markPodsForbiddenMessage(snapshot) }];
+  return snapshot.controller?.markPods === "true" ? [{ isGood: true, message: "markPodsNotReady is on" }] : [];
 }
 
 /** Checks one address for each pool, IP family and announcing interface, since the others take the same route. */

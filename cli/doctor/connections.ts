@@ -4,6 +4,7 @@
  * which side a fault is.
  */
 import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
+import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -116,7 +117,7 @@ export function describeConnections(
 /** Returns a fault that `explain` would find too. */
 function brokenLinkRemedy(snapshot: Snapshot, { service, address, port }: Target): string | undefined {
   const vips = snapshot.vips.filter((vip) => vip.address === address);
-  const links = trafficLinks(snapshot, { ...service, ports: [port] });
+  const links = trafficLinks(snapshot, { ...service, ports: [port] }, findDeadEndpoints(snapshot, [service]));
   const broken = [...links, ...vips.flatMap((vip) => announcementLinks(snapshot, vip))].find(
     ({ state }) => state === "broken",
   );

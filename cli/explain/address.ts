@@ -10,6 +10,7 @@ import { type Owner, ownerOf } from "../../controller/allocation/allocations.ts"
 import { poolOf } from "../../controller/allocation/allocator.ts";
 import { findReservedAddress } from "../../controller/pools/pools.ts";
 import { IPS_ANNOTATION } from "../../controller/rules/requests.ts";
+import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
@@ -51,7 +52,8 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
   const serviceLinks = services.flatMap((service) => {
     const specLink = serviceSpecLink(service);
     const heading = { ...specLink, lines: [serviceKey(service.meta), ...specLink.lines] };
-    return [heading, ...serviceWarningLinks(snapshot, service), ...trafficLinks(snapshot, service)];
+    const traffic = trafficLinks(snapshot, service, findDeadEndpoints(snapshot, [service]));
+    return [heading, ...serviceWarningLinks(snapshot, service), ...traffic];
   });
   const allLinks = [...links, ...externalLinks, ...serviceLinks, ...announcementLinks(snapshot, owner.vip)];
   return buildChainWithTest(subject, allLinks, services[0], findEntryPoint(snapshot, owner.vip));

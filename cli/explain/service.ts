@@ -15,6 +15,7 @@ import { planService } from "../../controller/plan/plan.ts";
 import { findSplitKeys } from "../../controller/plan/split-keys.ts";
 import { otherWriterMessage } from "../../controller/rules/other-writers.ts";
 import { describeUnknownAnnotations } from "../../controller/rules/unknown-annotations.ts";
+import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { hasActiveController, noControllerMessage } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
@@ -44,7 +45,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Cha
     addressLink(service, describePools(snapshot.context, service)),
     ...sharingLinks(snapshot, vips),
     ...serviceWarningLinks(snapshot, service),
-    ...trafficLinks(snapshot, service),
+    ...trafficLinks(snapshot, service, findDeadEndpoints(snapshot, [service])),
     ...vips.flatMap((vip) => announcementLinks(snapshot, vip)),
   ];
   const vip = vips.find(({ address }) => address === service.ingress[0]?.ip) ?? vips[0];

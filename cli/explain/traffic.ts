@@ -3,6 +3,7 @@
  * endpoints. They need only objects in the Service's own namespace.
  */
 import { familiesOf } from "../../controller/rules/requests.ts";
+import { type DeadEndpointsRow, describeDeadNodes } from "../../controller/view/dead-nodes.ts";
 import { type ServicePort, serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { type FamilyEndpoints, mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
@@ -13,7 +14,12 @@ import { type Link, skippedLink } from "./chain.ts";
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const MAX_ITEMS_PER_LINE = 8;
 
-export function trafficLinks({ slices, containerPorts }: Backends, service: ServiceDetails): readonly Link[] {
+/** @param deadEndpoints The result of `findDeadEndpoints` for this Service, which needs cluster-wide access. */
+export function trafficLinks(
+  { slices, containerPorts }: Backends,
+  service: ServiceDetails,
+  deadEndpoints: readonly DeadEndpointsRow[] = [],
+): readonly Link[] {
   const key = serviceKey(service.meta);
   const ownSlices = slices.filter((slice) => slice.service === key && slice.hasEndpoints);
   const declared = containerPorts.get(key);
@@ -22,8 +28,20 @@ export function trafficLinks({ slices, containerPorts }: Backends, service: Serv
     sourceRangesLink(service),
     ...service.ports.map((port) => portLink(service, port, ownSlices, declared)),
     ...(arePodsUnread ? [skippedLink("Pod ports", "you need permission to list pods")] : []),
-    endpointsLink(service, ownSlices),
+    deadEndpoints.reduce(withDeadNodes, endpointsLink(service, ownSlices)),
   ];
+}
+
+function withDeadNodes(link: Link, row: DeadEndpointsRow): Link {
+  const finding = describeDeadNodes(row);
+  const lines = [...link.lines, `but ${finding}`];
+  if (row.advice === undefined)
+    return {
+      ...link,
+      state: "open",
+      lines: [...lines, "with externalTrafficPolicy Local, clients reach only an announcing node's pods"],
+    };
+  return { ...link, state: row.evidence === "probes" ? "broken" : "open", lines, wayOut: `${finding}. ${row.advice}` };
 }
 
 export function sourceRangesLink({ sourceRanges, meta }: ServiceDetails): Link {

@@ -15,12 +15,14 @@ import { explainService } from "../explain/service.ts";
 import { parseServiceDetails, type ServiceDetails } from "../service-details.ts";
 import { namespaceOfSubject, parseSubject } from "../subject.ts";
 import { listItems, readBackends, unlessForbidden } from "./cluster.ts";
+import { withKubeletLeases } from "./dead-nodes.ts";
 import { resolveSubject } from "./resolve-subject.ts";
 import type { Session } from "./session.ts";
 
 export async function explainSubject(session: Session, text: string): Promise<Chain> {
   try {
-    const { snapshot, subject } = await resolveSubject(session, text);
+    const { snapshot: cluster, subject } = await resolveSubject(session, text);
+    const snapshot = await withKubeletLeases(session.api, cluster);
     return "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
   } catch (thrown) {
     if (!isForbidden(thrown) && !isForbidden(BerthError.from(thrown).cause)) throw thrown;

@@ -98,9 +98,11 @@ export class App {
     });
     this.#page = options.startPage?.({
       namespace: options.namespace,
+      api,
       watches: this.#watches,
       observedLease: () => this.#leader.observed,
       clock,
+      random,
       log,
     });
   }

@@ -3,26 +3,35 @@
  * permission to port-forward.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { Informer, KubeApi } from "../../lib/kube/api.ts";
+import { createInformer } from "../../lib/kube/informer.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import type { Json } from "../../lib/model/decode.ts";
+import { parseEndpointSlice } from "../../lib/model/endpoint-slice.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
 import type { Leader } from "../leader/leader-loop.ts";
 import { Browser } from "../view/browser.ts";
+import { findDeadNodes } from "../view/dead-nodes.ts";
 import { DOCUMENT } from "../view/document.ts";
 import { MoveFinder } from "../view/moves.ts";
 import { buildPageState, MAX_MOVES, type PageState, type TimedMove } from "../view/page-state.ts";
 import { STYLE } from "../view/style.ts";
-import { WEB_UI_PORT } from "../view/view.ts";
+import { type ReadyEndpoints, WEB_UI_PORT } from "../view/view.ts";
 import { buildPlanContext } from "./cluster-state.ts";
 import type { Watches } from "./watches.ts";
 
 export interface PageSource {
   /** The namespace in which the controller runs. */
   readonly namespace: string;
+  readonly api: KubeApi;
   readonly watches: Watches;
   /** Returns the controller's leader election Lease as last seen. `changedMs` is when that Lease last changed. */
   readonly observedLease: () => Leader["observed"];
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Logger;
   /** 0 lets the kernel choose. */
   readonly port?: number;
@@ -67,9 +76,15 @@ export function startPage(source: PageSource): Page {
    * Bounded by MAX_MOVES.
    */
   let moves: readonly TimedMove[] = [];
+  /** Started when the page first shows a dead node, so that it costs nothing until then. */
+  let slices: Informer<ReadyEndpoints> | undefined;
+  const listSlices = (): readonly ReadyEndpoints[] => {
+    slices ??= watchSlices(source);
+    return slices.list();
+  };
   const server = createServer((request, response) => {
     try {
-      handleRequest(request, response, () => currentPageState(source, moves));
+      handleRequest(request, response, () => currentPageState(source, moves, listSlices));
     } catch (thrown) {
       log.error({ error: BerthError.from(thrown) }, "Failed to render status page");
       response.destroy();
@@ -87,16 +102,34 @@ export function startPage(source: PageSource): Page {
     },
     onSynced: () => moveFinder.setInitialList(watches.vips.list()),
     close: () => {
+      slices?.stop();
       server.close();
       server.closeAllConnections();
     },
   };
 }
 
+function watchSlices({ api, clock, random, log }: PageSource): Informer<ReadyEndpoints> {
+  const path = apiPath("discovery.k8s.io/v1", "endpointslices");
+  const nothing = (): void => undefined;
+  const options = { path, parse: parseReadyEndpoints, onChange: nothing, onSynced: nothing, isOptional: true };
+  const informer = createInformer(api, options, { clock, random, log });
+  informer.start();
+  return informer;
+}
+
+function parseReadyEndpoints(raw: Json): ReadyEndpoints | undefined {
+  const slice = parseEndpointSlice(raw);
+  if (slice === undefined) return undefined;
+  const ready = slice.endpoints.filter(({ ready, terminating }) => ready && !terminating);
+  return { service: `${slice.meta.namespace}/${slice.service}`, ready: ready.map(({ nodeName }) => nodeName) };
+}
+
 /** Returns a string that explains the delay if there is nothing to show yet. */
 function currentPageState(
   { namespace, watches, observedLease, clock }: PageSource,
   moves: readonly TimedMove[],
+  listSlices: () => readonly ReadyEndpoints[],
 ): PageState | string {
   const missing = watches.missing().join(", ");
   if (missing !== "") return `The controller is starting. Waiting for caches to sync: ${missing}.`;
@@ -115,7 +148,8 @@ function currentPageState(
     context: buildPlanContext({ ...watches, clock }),
     wallMs: clock.wallMs(),
   };
-  return buildPageState(view, moves, clock.monotonicMs() - changedMs);
+  const slices = findDeadNodes(view).size === 0 ? [] : listSlices();
+  return buildPageState({ ...view, slices }, moves, clock.monotonicMs() - changedMs);
 }
 
 function handleRequest(request: IncomingMessage, response: ServerResponse, state: () => PageState | string): void {

@@ -5,6 +5,7 @@
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
+import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "../../lib/model/speaker-lease.ts";
 import { microTime } from "../../lib/model/text.ts";
@@ -233,10 +234,12 @@ export function parseLeaderLease(raw: Json): LeaderLease {
   const meta = parseMeta(raw);
   const spec = fields(fields(raw)["spec"]);
   if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
+  const markPods = meta.annotations[MARK_PODS_ANNOTATION];
   return {
     resourceVersion: meta.resourceVersion,
     holder: asText(spec["holderIdentity"]) ?? "",
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
     renewTime: asText(spec["renewTime"]) ?? "",
+    ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
   };
 }

@@ -11,6 +11,7 @@
  * names.
  */
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
+import type { MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
@@ -49,6 +50,8 @@ export interface LeaderLease {
   readonly transitions: number;
   /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
   readonly renewTime: string;
+  /** For diagnosis only. Absent if markPodsNotReady is off. */
+  readonly markPods?: Exclude<MarkPodsStatus, "false">;
 }
 
 export type LeaderCall =

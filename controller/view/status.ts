@@ -28,6 +28,7 @@ import {
   type SessionRow,
   usesBgp,
 } from "./bgp.ts";
+import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "./dead-nodes.ts";
 import { type ClusterView, createLeaseExpiryCheck, hasActiveController, noControllerMessage } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
@@ -39,6 +40,7 @@ export interface Status {
   readonly addresses: readonly AddressRow[];
   readonly nodes: readonly NodeRow[];
   readonly bgpSessions: readonly SessionRow[];
+  readonly endpointsOnDeadNodes: readonly DeadEndpointsRow[];
 }
 
 export interface PoolRow {
@@ -103,12 +105,14 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
     poolRow(pool, findPoolSpace(view.context.allocations.allocator, pool.meta.name)),
   );
   const sessions = listSessions(reports);
+  const endpointsOnDeadNodes = findDeadEndpoints(view, services);
   const problems = [
+    ...deadEndpointProblems(endpointsOnDeadNodes),
     ...listProblems({ ...view, vips, services }, nodes, mayManageClassLess(view.services)),
     ...describeSessions(sessions.filter(({ isEstablished }) => !isEstablished)),
     ...addresses.flatMap(bgpProblem),
   ];
-  return { problems, pools, addresses, nodes, bgpSessions: groupSessions(sessions) };
+  return { problems, pools, addresses, nodes, bgpSessions: groupSessions(sessions), endpointsOnDeadNodes };
 }
 
 function addressRow(vip: VirtualIP, bgpNodes: readonly string[]): AddressRow {

@@ -31,6 +31,17 @@ export interface ClusterView {
   readonly context: PlanContext;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly wallMs: number;
+  /** The EndpointSlices that were read. They are needed only while a node seems dead. */
+  readonly slices?: readonly ReadyEndpoints[];
+  /** When each node's kubelet last renewed its Lease, if that was read. */
+  readonly kubeletRenewTimes?: ReadonlyMap<string, string>;
+}
+
+/** The nodes on which an EndpointSlice has a ready endpoint. */
+export interface ReadyEndpoints {
+  /** `namespace/name`. */
+  readonly service: string;
+  readonly ready: readonly string[];
 }
 
 export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs">;

@@ -44,7 +44,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "broken-update": 420,
   cli: 90,
   connections: 330,
-  diagnosis: 150,
+  diagnosis: 190,
   examples: 75,
   failover: 125,
   /**

@@ -8,6 +8,7 @@ import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace } from "./berth.ts";
+import { backend } from "./manifests.ts";
 import { manualPool, Tenant } from "./tenant.ts";
 
 const ns = "diagnosis";
@@ -145,6 +146,25 @@ test("works with the view role in one namespace, and in full with berth-diagnose
     await berth.kubectl("delete", "clusterrolebinding", `${ns}-view`, `${ns}-berth-diagnose`, "--ignore-not-found");
   }
 }, 120_000);
+
+test("names the ready endpoints on a dead holder, also after the speakers' reports have ended", async () => {
+  await berth.apply(backend("pair", ["n2", "n3"], ns));
+  await berth.rollout("pair", ns);
+  const address = await createService("pair", 8080, { selector: { app: "pair" } });
+  await berth.holder(address);
+  await run("move pair --to n3");
+  await berth.holder(address, (node) => node === "n3");
+  await lab.pullCable("n3");
+  try {
+    await runUntil("explain svc/pair", /✗ Endpoints +IPv4: ready on n2, n3\s+but n3 seems dead/);
+    const text = await runUntil("status", /No speaker is running on n3/);
+    expect(text).toMatch(/Ready endpoints of diagnosis\/pair .* n3 seems dead.*turn on markPodsNotReady/);
+  } finally {
+    await lab.plugCable("n3");
+    await tenant.remove("pair");
+  }
+  await runUntil("status", /No problems found/);
+}, 180_000);
 
 test("gives the command that lets Pod Security admit the speakers", async () => {
   const enforce = (level: string) =>

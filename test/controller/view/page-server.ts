@@ -56,7 +56,7 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
     const lease = { resourceVersion: "1", holder: "c/1", transitions: 0, renewTime };
     return { lease, changedMs: systemClock.monotonicMs() - silentMs };
   };
-  const page = startPage({ namespace: "berth-system", watches, observedLease: seen, clock: systemClock, log, port: 0 });
+  const page = startPage({ ...deps, namespace: "berth-system", api, watches, observedLease: seen, log, port: 0 });
   watches.start();
   await synced;
   page.onSynced();

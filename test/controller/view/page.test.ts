@@ -63,6 +63,13 @@ test("lists a move and highlights its address, and ignores other changes", async
   ]);
 });
 
+test("names the ready endpoints on a node that seems dead, once it has listed them", async () => {
+  const report = { "berth.dev/gone-peers": JSON.stringify({ instance: "n1/1", nodes: ["n2"] }) };
+  shown = await servePage({ ...HEALTHY_CLUSTER, leases: [speaker("n1", 0, report), speaker("n2", 8_000)] });
+  await stateOf(shown);
+  expect((await stateOf(shown)).problems).toContainEqual(expect.stringMatching(/default\/web.*n2 seems dead/));
+});
+
 test("has words for every reason that a speaker writes", () => {
   expect([...MOVE_REASONS, "from-a-newer-speaker"].filter((reason) => describeMoveReason(reason) === "")).toEqual([
     "from-a-newer-speaker",

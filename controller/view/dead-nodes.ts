@@ -1,0 +1,151 @@
+/**
+ * Finds ready endpoints on nodes that seem dead, for `status`, `explain`, `doctor` and the web UI. Until Kubernetes marks
+ * such a Node NotReady, kube-proxy keeps sending connections to its pods.
+ *
+ * This judges one snapshot and only warns. The controller, which sees Leases change over time, has its own rules for
+ * marking pods.
+ */
+import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
+import { isInLayer2 } from "../../lib/model/layer2-group.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
+import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
+import { type ClusterView, MAX_LEASE_LAG_MS, newestRenewalMs } from "./view.ts";
+
+/**
+ * What shows that a node is dead:
+ * - "probes": other nodes found it gone, and its speaker has not renewed its Lease since.
+ * - "leases": the Leases of its speaker and its kubelet have both expired.
+ * - "speaker-lease": its speaker's Lease has expired, and its kubelet's was not read.
+ */
+export type DeathEvidence = "probes" | "leases" | "speaker-lease";
+
+export interface DeadEndpointsRow {
+  /** `namespace/name`. */
+  readonly service: string;
+  /** The nodes that seem dead and have a ready endpoint of the Service. Sorted. */
+  readonly nodes: readonly string[];
+  /** The weakest evidence among those nodes. */
+  readonly evidence: DeathEvidence;
+  /** What clients see, and the remedy. Absent with externalTrafficPolicy Local, where clients are not affected. */
+  readonly advice?: string;
+}
+
+/** A live speaker renews its Lease every 3 s, with 20% jitter. */
+const MISSED_RENEWAL_MS = 4_000;
+/** Had the kubelet stopped this long ago, the Node would be NotReady. The default grace period is 40 or 50 s. */
+const NOT_READY_AFTER_MS = 120_000;
+/** A holder record's time may be rounded down to the second. */
+const SINCE_PRECISION_MS = 1_000;
+const MAX_NAMES_PER_MESSAGE = 8;
+
+const EVIDENCE_WEAKEST_FIRST: readonly DeathEvidence[] = ["speaker-lease", "leases", "probes"];
+const EVIDENCE_TEXTS: Readonly<Record<DeathEvidence, string>> = {
+  probes: "no reply to probes",
+  leases: "the speaker's and the kubelet's Lease have expired, though losing the API server also causes that",
+  "speaker-lease": "the speaker's Lease has expired, though perhaps only the speaker has stopped",
+};
+
+const APPLY_MANIFEST = "kubectl apply -f deploy/optional/mark-pods-not-ready.yaml";
+
+export function markPodsForbiddenMessage({ namespace }: ClusterView): string {
+  const adaptation = namespace === "berth-system" ? "" : ` (in it, replace berth-system with ${namespace})`;
+  return `markPodsNotReady is on, but the controller lacks its permissions. Run: ${APPLY_MANIFEST}${adaptation}. With Helm, upgrade with --set controller.markPodsNotReady=true`;
+}
+
+/**
+ * Returns the Ready nodes that seem dead. Kubernetes itself removes the endpoints of a NotReady node. Leases are compared
+ * with the newest one and not with this machine's clock, so that an API server outage makes no node seem dead.
+ */
+export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvidence> {
+  const newestMs = newestRenewalMs(view);
+  const lagMs = (renewTime: string): number => newestMs - Date.parse(renewTime);
+  const speakers = view.speakers.filter(({ instance }) => instance !== "");
+  const running = speakers.filter(({ renewTime }) => lagMs(renewTime) <= MAX_LEASE_LAG_MS);
+  const reported = new Set(running.flatMap(({ meta, instance }) => readGonePeers(meta.annotations, instance)));
+  const readyNodes = new Set(view.nodes.filter(({ ready }) => ready).map(({ meta }) => meta.name));
+  const evidenceFor = (lease: SpeakerLease): DeathEvidence | undefined => {
+    if (reported.has(lease.node) || precedesFailover(view, lease)) return "probes";
+    if (lagMs(lease.renewTime) <= MAX_LEASE_LAG_MS || isProbedHolder(view, lease, running)) return undefined;
+    const kubeletRenewTime = view.kubeletRenewTimes?.get(lease.node);
+    if (kubeletRenewTime !== undefined) return lagMs(kubeletRenewTime) > MAX_LEASE_LAG_MS ? "leases" : undefined;
+    return lagMs(lease.renewTime) < NOT_READY_AFTER_MS ? "speaker-lease" : undefined;
+  };
+  const overdue = speakers.filter(
+    ({ node, renewTime }) => readyNodes.has(node) && lagMs(renewTime) > MISSED_RENEWAL_MS,
+  );
+  return new Map(
+    overdue.flatMap((lease) => {
+      const evidence = evidenceFor(lease);
+      return evidence === undefined ? [] : [[lease.node, evidence] as const];
+    }),
+  );
+}
+
+/**
+ * Whether an address was taken from a gone node just after this Lease's last renewal. The speakers' reports end soon
+ * after the node's addresses have moved, but the holder record stays. It does not name the previous holder.
+ */
+function precedesFailover({ vips }: ClusterView, { renewTime }: SpeakerLease): boolean {
+  return vips.some(({ holder }) => {
+    if (holder?.reason !== "holder-unreachable") return false;
+    const delayMs = Date.parse(holder.since) - Date.parse(renewTime);
+    return delayMs > -SINCE_PRECISION_MS && delayMs < LEASE_EXPIRY_MS;
+  });
+}
+
+/** A holder is probed by the other speakers on its segment. If none of them reports it gone, it still replies. */
+function isProbedHolder({ vips }: ClusterView, lease: SpeakerLease, running: readonly SpeakerLease[]): boolean {
+  const segments = Object.values(lease.nodeInfo.segments);
+  const sharesSegment = (peer: SpeakerLease): boolean =>
+    isInLayer2(peer) && Object.values(peer.nodeInfo.segments).some((name) => segments.includes(name));
+  return vips.some(({ holder }) => holder?.node === lease.node) && running.some(sharesSegment);
+}
+
+/** Returns a row for each of these Services that has an address from Berth and a ready endpoint on a dead node. */
+export function findDeadEndpoints(view: ClusterView, services: readonly Service[]): readonly DeadEndpointsRow[] {
+  const deadNodes = findDeadNodes(view);
+  if (deadNodes.size === 0) return [];
+  const withAddress = new Set(view.vips.flatMap((vip) => vip.services.map(serviceKey)));
+  const slicesByService = Map.groupBy(view.slices ?? [], ({ service }) => service);
+  return services.flatMap((service) => {
+    const key = serviceKey(service.meta);
+    const readyNodes = [...new Set(slicesByService.get(key)?.flatMap(({ ready }) => ready))];
+    const nodes = readyNodes.filter((node) => deadNodes.has(node)).sort();
+    const evidence = EVIDENCE_WEAKEST_FIRST.find((kind) => nodes.some((node) => deadNodes.get(node) === kind));
+    if (evidence === undefined || !withAddress.has(key)) return [];
+    const row = { service: key, nodes, evidence };
+    if (service.externalTrafficPolicy === "Local") return [row];
+    const condition = evidence === "probes" ? "So" : "If so,";
+    const advice =
+      nodes.length === readyNodes.length
+        ? `${condition} all connections fail, because no other node has a ready pod. Run the pods on several nodes`
+        : `${condition} a share of new connections fails until Kubernetes marks the Node NotReady, about 50 s after it died. ${remedyFor(view, service)}`;
+    return [{ ...row, advice }];
+  });
+}
+
+function remedyFor(view: ClusterView, { meta }: Service): string {
+  if (view.controller?.markPods === "forbidden") return markPodsForbiddenMessage(view);
+  if (view.controller?.markPods !== "true")
+    return `To avoid this, set externalTrafficPolicy: Local, or turn on markPodsNotReady with the Helm value controller.markPodsNotReady=true or with: ${APPLY_MANIFEST}`;
+  if (hasOptedOutOfMarking(meta.annotations))
+    return `markPodsNotReady is on, but the Service opts out. To avoid this, remove its annotation ${MARK_PODS_ANNOTATION}, or set externalTrafficPolicy: Local`;
+  return `markPodsNotReady is on, but the controller has not marked these pods. It skips a pod if any Service that selects it opts out or would lose its last ready endpoint. Check: kubectl -n ${view.namespace} logs -l app.kubernetes.io/component=controller`;
+}
+
+/** Returns text such as "n3 seems dead (no reply to probes)". */
+export function describeDeadNodes({ nodes, evidence }: DeadEndpointsRow): string {
+  const verb = evidence !== "probes" ? "may be" : nodes.length === 1 ? "seems" : "seem";
+  return `${joinWithLimit(nodes, MAX_NAMES_PER_MESSAGE)} ${verb} dead (${EVIDENCE_TEXTS[evidence]})`;
+}
+
+/** Returns the problems that affect clients. Services with the same problem share a message. */
+export function deadEndpointProblems(rows: readonly DeadEndpointsRow[]): readonly string[] {
+  const affected = rows.filter(({ advice }) => advice !== undefined);
+  const groups = Map.groupBy(affected, (row) => `${describeDeadNodes(row)}. ${row.advice}`);
+  return [...groups].map(([text, group]) => {
+    const services = group.map(({ service }) => service);
+    return `Ready endpoints of ${joinWithLimit(services, MAX_NAMES_PER_MESSAGE)} still get traffic, but ${text}`;
+  });
+}
