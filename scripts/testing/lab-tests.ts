@@ -70,8 +70,10 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "safe-pools": 90,
   ui: 90,
   uninstall: 130,
-  /** Includes a minute to build the images of the two earlier Berth releases that the test updates from. */
-  update: 570,
+  /** Includes the time to build the image of the latest Berth release, which the test updates from. */
+  update: 300,
+  /** The same for the two releases before it. */
+  "update-older": 590,
   uplink: 120,
   /**
    * The next four folders test the controller with a crash at every write and with random scenarios, and run the

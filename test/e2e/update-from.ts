@@ -1,0 +1,111 @@
+/** Updates a cluster whose Services got their addresses from a released version. */
+import { readFile } from "node:fs/promises";
+import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { imageName } from "../../scripts/image/names.ts";
+import { onlyOn } from "../bench/matrix/fixture.ts";
+import type { Lab } from "../lab/lab.ts";
+import { type SharedLab, withLab } from "../lab/shared.ts";
+import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
+import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
+import { backend, namespace, pool, service } from "./manifests.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
+
+/** Creates the pool, which is named like the namespace, and its Services. Returns their addresses once they work. */
+async function createServices(berth: Berth, ns: string, hasSelector: boolean): Promise<readonly string[]> {
+  const annotations = { "berth.dev/pool": ns };
+  const shares = { ...annotations, "berth.dev/sharing-key": "one" };
+  const options = { namespace: ns, app: "web" } as const;
+  await berth.apply(
+    namespace(ns),
+    pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && { l2: onlyOn("n2") }) }),
+    backend("web", ["n2", "n3"], ns),
+    service("both", { ...options, annotations, families: "RequireDualStack" }),
+    // The CRDs of the first two releases drop the controller's copy of the source ranges.
+    service("local", {
+      ...options,
+      annotations,
+      policy: "Local",
+      spec: { loadBalancerSourceRanges: ["10.99.0.0/24"] },
+    }),
+    service("http", { ...options, annotations: shares }),
+    service("more", { ...options, annotations: shares, ports: [8080] }),
+  );
+  await berth.rollout("web", ns);
+  const [both, ...others] = await Promise.all([
+    berth.addresses("both", 2, ns),
+    ...["local", "http", "more"].map((name) => berth.address(name, ns)),
+  ]);
+  const addresses = [...new Set([...both, ...others])];
+  expect(addresses).toHaveLength(4);
+  for (const address of addresses) {
+    await berth.holder(address);
+    await berth.waitUntilReachable("c1", target(address));
+  }
+  return addresses;
+}
+
+export function testUpdateFrom(commit: string): void {
+  /** If the pool selects one node, the other speakers leave the layer 2 group, which the first two releases lack. */
+  const hasSelector = commit !== RELEASED_COMMITS[0];
+  const ns = `update-${commit}`;
+  const annotations = { "berth.dev/pool": ns };
+  let shared: SharedLab;
+  let lab: Lab;
+  let berth: Berth;
+  let released: Release;
+  let addresses: readonly string[];
+
+  async function installReleased(): Promise<void> {
+    await lab.apply(released.manifestPath);
+    await berth.ready();
+  }
+
+  const during = (name: string, change: () => Promise<void>): Promise<void> =>
+    expectNoDisruption({ berth, ns, annotations, addresses }, name, change);
+
+  beforeAll(async () => {
+    released = await releasedBerth(commit);
+    shared = await withLab();
+    lab = shared.lab;
+    berth = new Berth(lab);
+    // Remove what an earlier test left installed.
+    await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
+    await lab.loadImage(released.archivePath);
+    await installReleased();
+    addresses = await createServices(berth, ns, hasSelector);
+  }, 1_500_000);
+
+  afterAll(async () => {
+    await berth.deleteNamespace(ns);
+    await berth.kubectl("delete", "ippool", ns);
+    await berth.install();
+    await shared.release();
+  }, 400_000);
+
+  test("causes no disruption, and leaves no finalizer on idle objects", async () => {
+    await during("after-update", () => berth.install());
+    const kept = await berth.kubectl("get", "service,virtualip,ippool", "-A", "-o", "jsonpath={..finalizers}");
+    expect(kept).toBe("");
+    await berth.untilLayer2GroupIs(...(hasSelector ? ["n2"] : ["n1", "n2", "n3"]));
+  }, 400_000);
+
+  test("can be rolled back without disruption", async () => {
+    await during("after-return", installReleased);
+    // The released speaker on n3 may have inherited the label that hid its Lease, and must still be able to take over.
+    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2: onlyOn("n3") } }));
+    for (const address of addresses) {
+      await berth.holder(address, (node) => node === "n3");
+      await berth.waitUntilReachable("c1", target(address));
+    }
+  }, 400_000);
+
+  test("the released manifest works with the new image", async () => {
+    const manifest = await readFile(released.manifestPath, "utf8");
+    await during("after-new-image", async () => {
+      await lab.apply(manifest.replaceAll(`localhost/berth:${commit}`, imageName));
+      await berth.ready();
+    });
+    const images = await berth.kubectl("-n", berthNamespace, "get", "daemonset,deployment", "-o", "jsonpath={..image}");
+    expect(images).toBe(`${imageName} ${imageName}`);
+  }, 400_000);
+}
