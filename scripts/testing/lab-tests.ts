@@ -3,8 +3,8 @@
  * run in the lab, the test cluster in test/lab. Every new test must be added here. The names have these forms:
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
  * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), a table of faults to inject into the cluster.
- *   The rows are defined in test/bench/matrix/rows.ts. For example, `calm` injects no fault, `split` partitions the
- *   network, and in `foreign` a host outside the cluster claims an address.
+ *   The rows are defined in test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts. For example, `calm` injects no
+ *   fault, `split` partitions the network, and in `foreign` a host outside the cluster claims an address.
  * - `iptables/…`, `flannel/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod network or
  *   Kubernetes version.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
@@ -24,7 +24,8 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   "matrix/cable": 20,
   "matrix/sigterm": 20,
   "matrix/split": 30,
-  "matrix/foreign": 50,
+  /** A node dies with one of a Service's two pods, with markPodsNotReady. */
+  "matrix/dead-node/marked/holder": 50,
 };
 
 /**
@@ -96,8 +97,18 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/api-slow": 30,
   "matrix/calm": 25,
   "matrix/cpu": 45,
+  "matrix/dead-node/5m/default": 350,
+  "matrix/dead-node/5m/marked": 350,
+  "matrix/dead-node/default/bgp": 110,
+  "matrix/dead-node/default/controller": 90,
+  "matrix/dead-node/default/holder": 90,
+  "matrix/dead-node/default/other": 90,
+  "matrix/dead-node/marked/bgp": 70,
+  "matrix/dead-node/marked/controller": 50,
+  "matrix/dead-node/marked/other": 50,
   "matrix/drain": 30,
   "matrix/exclude": 25,
+  "matrix/foreign": 50,
   "matrix/freeze-1": 25,
   "matrix/freeze-5": 30,
   "matrix/freeze-60": 80,

@@ -3,8 +3,8 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `connections/`, BGP and `versus/` figures have their own. A soak test lasts as
- * long as its name says, so it runs only when it is named exactly.
+ * which is started and stopped for them, except that the `dead-node/`, `connections/`, BGP and `versus/` figures have
+ * their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
  */
 import { Berth } from "../e2e/berth.ts";
 import { startLab } from "../lab/lab.ts";
@@ -13,6 +13,7 @@ import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
 import { connectionsNames, measureConnections } from "./connections/measure.ts";
+import { deadNodeNames, measureDeadNodeRows } from "./dead-node/measure.ts";
 import { failoverFigures } from "./failover.ts";
 import { type Figure, formatFigure, namesFor } from "./figures.ts";
 import { memoryFigures } from "./memory.ts";
@@ -44,6 +45,7 @@ const allNames: readonly string[] = [
   ...burstNames,
   ...apiScaleNames,
   ...figures.map(({ name }) => name),
+  ...deadNodeNames,
   ...connectionsNames,
   ...bgpNames,
   ...versusNames,
@@ -68,6 +70,7 @@ async function main(only: string): Promise<void> {
   await measureApiScale(chosen);
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
+  await measureDeadNodeRows(chosen);
   await measureConnections(chosen);
   await measureBgp(chosen);
   await measureVersus(chosen);

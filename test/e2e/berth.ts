@@ -1,4 +1,5 @@
 /** Installs Berth in the lab from the manifest and the image, and observes it through the API, as a user would. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
@@ -13,6 +14,11 @@ import { manifest } from "./manifests.ts";
 export const berthNamespace = "berth-system";
 export const manifestPath = `${sourceDir}../../deploy/berth.yaml`;
 const nftablesPatchPath = `${sourceDir}../../deploy/optional/nftables-patch.yaml`;
+const markPodsPath = `${sourceDir}../../deploy/optional/mark-pods-not-ready.yaml`;
+/** Whether every test and benchmark runs with markPodsNotReady. */
+export const MARK_PODS = process.env["BERTH_LAB_MARK_PODS"] === "true";
+/** How long the standby controller and the speakers take to follow the active controller's setting. */
+const MARK_PODS_SPREAD_MS = 4_000;
 
 export interface Ingress {
   readonly ip: string;
@@ -57,14 +63,30 @@ export interface VipObject {
   };
 }
 
-interface PodObject {
-  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
+interface LeaseObject {
+  readonly metadata: { readonly annotations?: Readonly<Record<string, string>> };
+  readonly spec: { readonly holderIdentity?: string };
+}
+
+export interface PodObject {
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace: string;
+    readonly uid: string;
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly deletionTimestamp?: string;
+  };
   readonly spec: { readonly nodeName: string };
   readonly status: {
     readonly podIP?: string;
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+    readonly conditions?: readonly { readonly type: string; readonly status: string; readonly reason?: string }[];
     readonly containerStatuses?: readonly { readonly restartCount: number }[];
   };
+}
+
+export function isPodReady({ metadata, status }: PodObject): boolean {
+  const ready = status.conditions?.find(({ type }) => type === "Ready");
+  return ready?.status === "True" && metadata.deletionTimestamp === undefined;
 }
 
 export class Berth {
@@ -83,13 +105,46 @@ export class Berth {
 
   /**
    * Loads the image, applies the manifest and waits until every pod is ready. Idempotent. With BERTH_LAB_NFTABLES=true,
-   * any test or benchmark runs with keepConnections and answerPing.
+   * any test or benchmark runs with keepConnections and answerPing, and with BERTH_LAB_MARK_PODS=true with
+   * markPodsNotReady.
    */
   async install(): Promise<void> {
     await this.lab.loadImage(archivePath);
     await this.lab.apply(manifestPath);
     await this.ready();
     if (process.env["BERTH_LAB_NFTABLES"] === "true") await this.enableNftables();
+    if (MARK_PODS) await this.setMarkPods(true);
+  }
+
+  /** Turns markPodsNotReady on or off as the manual says, and waits until that has taken effect. */
+  async setMarkPods(on: boolean): Promise<void> {
+    const isSet = async () => {
+      const { annotations } = (await this.#controllerLease()).metadata;
+      return (annotations?.["berth.dev/mark-pods-not-ready"] === "true") === on || undefined;
+    };
+    const wasSet = await isSet();
+    await this.kubectl(...(on ? ["apply"] : ["delete", "--ignore-not-found"]), "-f", markPodsPath);
+    if (wasSet) return;
+    await this.lab.waitFor(`markPodsNotReady to be ${on}`, isSet, { timeoutMs: 90_000 });
+    await sleep(MARK_PODS_SPREAD_MS);
+  }
+
+  #controllerLease(): Promise<LeaseObject> {
+    return this.lab.get(`/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-controller`);
+  }
+
+  /** Returns the nodes of the two ready controllers. If they share a node, it replaces the standby first. */
+  controllerNodes(): Promise<readonly [active: string, standby: string]> {
+    const probe = async () => {
+      const [{ spec }, pods] = await Promise.all([this.#controllerLease(), this.pods("controller")]);
+      const active = pods.filter(isPodReady).find(({ metadata }) => spec.holderIdentity?.startsWith(metadata.uid));
+      const standby = pods.filter(isPodReady).find((pod) => pod !== active);
+      if (active === undefined || standby === undefined) return undefined;
+      if (active.spec.nodeName !== standby.spec.nodeName) return [active.spec.nodeName, standby.spec.nodeName] as const;
+      await this.kubectl("-n", berthNamespace, "delete", "pod", standby.metadata.name);
+      return undefined;
+    };
+    return this.lab.waitFor("two ready controllers on different nodes", probe, { timeoutMs: 90_000 });
   }
 
   /** Turns keepConnections and answerPing on as the manual says, and waits until they work on every node. */

@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { cleanUpDeadNodeRows, runDeadNodeRow } from "../bench/dead-node/fixture.ts";
+import { deadNodeRows, formatResult, missedLimits } from "../bench/dead-node/rows.ts";
 import { measureMass } from "../bench/mass.ts";
 import { MatrixFixture } from "../bench/matrix/fixture.ts";
 import { violatedGuarantees, worstOf } from "../bench/matrix/guarantees.ts";
@@ -12,19 +14,28 @@ import { Berth } from "./berth.ts";
  * must hold on a loaded machine; docs/announcing.md has the real timings.
  */
 const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
-const wanted = requestedRows === "" ? [...rows.map(({ name }) => name), MASS] : requestedRows.split(",");
+const allNames = [...rows.map(({ name }) => name), MASS, ...deadNodeRows.map(({ name }) => name)];
+const wanted = requestedRows === "" ? allNames : requestedRows.split(",");
+const wantedDeadNode = deadNodeRows.filter(({ name }) => wanted.includes(name));
+const wantedOthers = wanted.filter((name) => !wantedDeadNode.some((row) => row.name === name));
 
 const MASS_GENEROUS_MS = 6_000;
 
-describe("the fault matrix", () => {
-  let shared: SharedLab;
-  let berth: Berth;
+let shared: SharedLab;
+let berth: Berth;
+
+beforeAll(async () => {
+  shared = await withLab();
+  berth = new Berth(shared.lab);
+  await berth.install();
+}, 600_000);
+
+afterAll(() => shared.release(), 240_000);
+
+function describeMatrix(): void {
   let stage: MatrixFixture;
 
   beforeAll(async () => {
-    shared = await withLab();
-    berth = new Berth(shared.lab);
-    await berth.install();
     stage = new MatrixFixture(berth);
     await stage.build();
   }, 600_000);
@@ -32,7 +43,6 @@ describe("the fault matrix", () => {
   afterAll(async () => {
     await shared.lab.heal();
     await stage.clear();
-    await shared.release();
   }, 240_000);
 
   async function tryRow(name: string): Promise<void> {
@@ -56,5 +66,23 @@ describe("the fault matrix", () => {
     expect(samples[0]).toBeLessThan(MASS_GENEROUS_MS);
   }
 
-  test.each(wanted)("%s", (name) => (name === MASS ? tryMass() : tryRow(name)), 900_000);
-});
+  test.each(wantedOthers)("%s", (name) => (name === MASS ? tryMass() : tryRow(name)), 900_000);
+}
+
+function describeDeadNode(): void {
+  afterAll(() => cleanUpDeadNodeRows(berth), 240_000);
+
+  test.each(wantedDeadNode.map((row) => [row.name, row] as const))(
+    "%s",
+    async (name, row) => {
+      for await (const result of runDeadNodeRow(berth, row, 1)) {
+        console.log(`${name}: ${formatResult(result)}`);
+        expect(missedLimits(row, row.within, result)).toEqual([]);
+      }
+    },
+    900_000,
+  );
+}
+
+if (wantedOthers.length > 0) describe("the fault matrix", describeMatrix);
+if (wantedDeadNode.length > 0) describe("a node that dies with one of two pods", describeDeadNode);

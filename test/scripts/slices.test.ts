@@ -4,6 +4,7 @@ import { describe, expect, test } from "@jest/globals";
 import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
 import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
 import { root, unselectedFolders } from "../../scripts/testing/stages.ts";
+import { deadNodeRows } from "../bench/dead-node/rows.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { kubernetesVersions } from "../lab/plan.ts";
 
@@ -42,7 +43,7 @@ describe("the lab scenarios", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
       ...files.filter((name) => name !== "matrix"),
-      ...[...rows.map(({ name }) => name), MASS].map((name) => `matrix/${name}`),
+      ...[...[...rows, ...deadNodeRows].map(({ name }) => name), MASS].map((name) => `matrix/${name}`),
       "iptables/smoke",
       "flannel/smoke",
       "flannel/matrix/cable",

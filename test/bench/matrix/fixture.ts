@@ -6,7 +6,7 @@
  * The clients keep the kernel's default neighbour settings, so their traffic confirms their cached entries, and an
  * unresponsive speaker on a live node does not affect them.
  */
-import { type Berth, target } from "../../e2e/berth.ts";
+import { type Berth, isPodReady, MARK_PODS, type PodObject, target } from "../../e2e/berth.ts";
 import { backend, LINGER_S, namespace, pool, service } from "../../e2e/manifests.ts";
 import { type ConnectClient, failuresOf } from "../../lab/network/spawned.ts";
 
@@ -14,6 +14,7 @@ export const ns = "bench-failover";
 /** The node that has every address when a row begins. */
 export const VICTIM = "n3";
 const others = ["n1", "n2"] as const;
+const MARKS_POOL = `${ns}-marks`;
 const ATTEMPTS_MAX = 5;
 /** Keeps backend shutdown and CPU starvation from affecting the measurement of the path to the address. */
 const backendOptions = { lingerS: LINGER_S, cpu: "250m" };
@@ -85,14 +86,40 @@ export class MatrixFixture {
         });
       }),
     );
+    if (MARK_PODS) await this.#addMarkTargets();
     await Promise.all([berth.rollout("cluster", ns), berth.rollout("local", ns)]);
     const entries = await Promise.all(SERVICES.map(async (name) => [name, await berth.address(name, ns)] as const));
     this.#addresses = Object.fromEntries(entries);
   }
 
+  /**
+   * Adds a Service whose pod on the victim may be marked as not ready, and one whose only pod is there. The victim never
+   * holds their addresses, so they add nothing to the frames that the rows count.
+   */
+  async #addMarkTargets(): Promise<void> {
+    const options = { namespace: ns, annotations: { "berth.dev/pool": MARKS_POOL } };
+    await this.berth.apply(
+      pool(MARKS_POOL, ["10.99.0.246/31"], { autoAssign: false, l2: onlyOn("n1") }),
+      backend("pair", ["n2", VICTIM], ns, backendOptions),
+      backend("single", [VICTIM], ns, backendOptions),
+      service("pair", options),
+      service("single", options),
+    );
+    for (const name of ["pair", "single"]) await this.berth.rollout(name, ns);
+  }
+
+  async untilPodsReady(): Promise<void> {
+    const { lab } = this.berth;
+    const areReady = async () => {
+      const { items } = await lab.get<{ items: PodObject[] }>(`/api/v1/namespaces/${ns}/pods`);
+      return items.every(isPodReady) || undefined;
+    };
+    await lab.waitFor("every pod to be ready", areReady, { timeoutMs: 120_000, everyMs: 250 });
+  }
+
   async clear(): Promise<void> {
     await this.berth.deleteNamespace(ns);
-    await this.berth.kubectl("delete", "ippool", ns);
+    await this.berth.kubectl("delete", "ippool", ns, MARKS_POOL, "--ignore-not-found");
   }
 
   #pool(node: string | undefined): object {

@@ -64,6 +64,10 @@ test.each<[string, Partial<RunResult>, readonly string[]]>([
   expect(missedGoals(promised, { ...run, byService: withOutage(0), ...result })).toEqual(broken);
 });
 
+test("a wrongly marked pod violates the guarantees of any row", () => {
+  expect(violatedGuarantees({ within: {} }, { ...run, wrongMarks: ["wrong"] })).toEqual(["wrong"]);
+});
+
 test("every row has a guarantee and a unique name", () => {
   expect(new Set(rows.map(({ name }) => name)).size).toBe(rows.length);
   const silent = rows.filter(

@@ -19,6 +19,8 @@ export interface Observations {
   readonly anew?: number;
   /** How many addresses another node took over although the victim's speaker was back within two seconds. */
   readonly hasty?: number;
+  /** With markPodsNotReady, how often the controller marked a pod. */
+  readonly marks?: number;
 }
 
 type FigureName = keyof Observations | "outageMs" | "lost" | "cut" | "verdicts";
@@ -87,6 +89,6 @@ export function violatedGuarantees(promised: Guarantees, result: RunResult): rea
   const moves = movedWrongly(result, promised.moved)
     ? [`moved: ${result.moved.join(", ") || "none"}, expected: ${promised.moved}`]
     : [];
-  const broken = [...moves, ...ranges];
+  const broken = [...moves, ...ranges, ...(result.wrongMarks ?? [])];
   return broken.length > 0 && told !== "" ? [...broken, told] : broken;
 }

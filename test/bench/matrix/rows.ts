@@ -12,6 +12,8 @@ export interface Row {
   readonly name: string;
   readonly runs: number;
   readonly promised: Guarantees;
+  /** Whether the other nodes lose the victim. Otherwise no pod may be marked as not ready. */
+  readonly disconnects?: true;
   readonly break: (stage: MatrixFixture) => Promise<faults.InjectedFault>;
 }
 
@@ -54,12 +56,13 @@ const sudden: readonly Row[] = [
     name: "cable",
     runs: 100,
     promised: taken,
+    disconnects: true,
     break: async ({ berth }) => {
       await berth.lab.pullCable(VICTIM);
       return {};
     },
   },
-  { name: "node", runs: 20, promised: taken, break: faults.killNode },
+  { name: "node", runs: 20, promised: taken, disconnects: true, break: faults.killNode },
   {
     name: "kill",
     runs: 20,
@@ -129,8 +132,8 @@ export const rows: readonly Row[] = [
     break: faults.makeNotReady,
   },
   // test/sim/random/stalls.ts simulates this row on overloaded nodes.
-  { name: "api-down", runs: 5, promised: taken, break: faults.stopApiAndFailOver },
-  { name: "api-slow", runs: 20, promised: taken, break: faults.slowDownApi },
+  { name: "api-down", runs: 5, promised: taken, disconnects: true, break: faults.stopApiAndFailOver },
+  { name: "api-slow", runs: 20, promised: taken, disconnects: true, break: faults.slowDownApi },
   {
     name: "api-cut",
     runs: 5,
@@ -141,10 +144,11 @@ export const rows: readonly Row[] = [
     name: "split",
     runs: 20,
     promised: { moved: "all", within: { outageMs: soon, double: [0, 1_200] }, goal: half },
+    disconnects: true,
     break: faults.partitionVictim,
   },
   { name: "local-endpoint", runs: 20, promised: localOnly, break: faults.removeLocalEndpoint },
-  { name: "iface", runs: 20, promised: taken, break: faults.removeNodeAddress },
+  { name: "iface", runs: 20, promised: taken, disconnects: true, break: faults.removeNodeAddress },
   {
     name: "iface-renamed",
     runs: 20,

@@ -3,8 +3,11 @@
  * the fault.
  */
 
+import { MARK_PODS } from "../../e2e/berth.ts";
+import { sleep } from "./faults.ts";
 import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
+import { PodWatch, reviewMarks } from "./marks.ts";
 import type { Row } from "./rows.ts";
 
 export interface RunResult {
@@ -18,10 +21,31 @@ export interface RunResult {
   readonly moved: readonly ServiceName[];
   /** The row's measurements besides those of its clients. */
   readonly seen: Observations;
+  /** With markPodsNotReady, a message for each pod that should not have been marked. */
+  readonly wrongMarks?: readonly string[];
 }
+
+/** How long to watch for marks that outdated reports cause after the fault. */
+const LATE_MARKS_MS = 6_000;
 
 export async function runRow(stage: MatrixFixture, row: Row): Promise<RunResult> {
   await stage.moveAllToVictim();
+  if (!MARK_PODS) return measureFault(stage, row);
+  await stage.untilPodsReady();
+  const watch = new PodWatch(stage.berth.lab);
+  try {
+    const result = await measureFault(stage, row);
+    const dead = row.disconnects ? { node: VICTIM, reconnectedAt: Date.now() } : undefined;
+    await sleep(LATE_MARKS_MS);
+    await stage.untilPodsReady();
+    const { marks, wrongMarks } = reviewMarks(watch.changes, dead);
+    return { ...result, seen: { ...result.seen, marks }, wrongMarks };
+  } finally {
+    await watch.stop();
+  }
+}
+
+async function measureFault(stage: MatrixFixture, row: Row): Promise<RunResult> {
   await stage.connect();
   const before = await stage.verdicts();
   const faultMs = Date.now();
