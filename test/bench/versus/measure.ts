@@ -4,12 +4,14 @@
  */
 import { Berth, manifestPath } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
+import { uninstallMetallb } from "../../e2e/metallb.ts";
 import { prepareMetallb } from "../../lab/addons/metallb.ts";
-import { startLab } from "../../lab/lab.ts";
+import { withLab } from "../../lab/shared.ts";
 import { Connection } from "../burst/connection.ts";
 import { formatFigure, type Measurement } from "../figures.ts";
 import { Generator } from "../responder/generator.ts";
 import { measureBareNode } from "./bare-node.ts";
+import { measureDeadNode } from "./dead-node.ts";
 import { BACKEND, VersusFixture } from "./fixture.ts";
 import { measureIdle } from "./idle.ts";
 import { measureManyServices } from "./many-services.ts";
@@ -33,6 +35,7 @@ const PARTS: readonly Part[] = [
   { names: ["versus/first-reply"], measure: measureFirstReply },
   { names: ["versus/create", "versus/delete"], measure: measureManyServices },
   { names: ["versus/cable"], measure: measureCable },
+  { names: ["versus/dead-node"], measure: measureDeadNode },
   { names: ["versus/planned-move"], measure: measurePlannedMove },
 ];
 
@@ -62,9 +65,12 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
   const parts = PARTS.filter(({ names }) => names.some((name) => chosen.has(name)));
   if (parts.length === 0) return;
   // Compile first, so that it does not disturb a measurement.
-  await prepareMetallb();
+  const metallb = await prepareMetallb();
   await Generator.build();
-  const [lab, bareNodeMiB] = await Promise.all([startLab(), chosen.has(IDLE) ? measureBaselineMiB() : Number.NaN]);
+  const [{ lab, release }, bareNodeMiB] = await Promise.all([
+    withLab(),
+    chosen.has(IDLE) ? measureBaselineMiB() : Number.NaN,
+  ]);
   try {
     const berth = new Berth(lab);
     const api = new Connection(lab.kubeconfigPath, 1);
@@ -75,7 +81,9 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
     await berth.kubectl("delete", "-f", manifestPath, "--timeout=120s");
     const theirs = await measureProduct(new VersusFixture(berth, metallbProduct, api), parts);
     console.error(formatTable(ours, theirs, bareNodeMiB));
+    await uninstallMetallb(berth, metallb);
+    await berth.kubectl("delete", "deployment", BACKEND);
   } finally {
-    await lab.stop();
+    await release();
   }
 }

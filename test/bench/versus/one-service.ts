@@ -9,7 +9,7 @@ import type { Figures } from "./table.ts";
 /** kube-proxy updates its rules at most once a second, so one run would otherwise delay the next. */
 const BETWEEN_SERVICES_MS = 1_100;
 /** Both products repeat their gratuitous ARP for five seconds after a move. */
-const RECOVERY_MS = 5_000;
+export const RECOVERY_MS = 5_000;
 
 /** The time from the request that creates a Service until its gratuitous ARP, and until its first HTTP response. */
 export async function measureFirstReply(fixture: VersusFixture): Promise<Figures> {
@@ -50,12 +50,17 @@ export function announcingNode({ berth, lab }: VersusFixture, address: string): 
   return lab.waitFor(`one node to announce ${address}`, probe, { timeoutMs: 90_000 });
 }
 
+/** A changed Node label makes MetalLB's speakers rejoin memberlist at once, instead of within a minute. */
+export async function reconnectSpeaker({ berth }: VersusFixture, node: string): Promise<void> {
+  await berth.kubectl("label", "--overwrite", "node", node, `example.com/reconnected=${Date.now()}`);
+}
+
 /**
  * The longest time without a new connection after the announcing node's cable is pulled. The traffic policy is `Local`,
  * so that no connection goes to the pod on the failed node.
  */
 export function measureCable(fixture: VersusFixture): Promise<Figures> {
-  const { berth, lab } = fixture;
+  const { lab } = fixture;
   return fixture.withService({ policy: "Local" }, async (address) => {
     const samples: number[] = [];
     for (let run = 0; run < runs(5); run += 1) {
@@ -72,8 +77,7 @@ export function measureCable(fixture: VersusFixture): Promise<Figures> {
       await client.untilOk(20, 60_000);
       samples.push((await client.finish()).longestGapMs);
       await lab.plugCable(node);
-      // A changed Node label makes MetalLB's speakers rejoin memberlist at once, instead of within a minute.
-      await berth.kubectl("label", "--overwrite", "node", node, `example.com/reconnected=${Date.now()}`);
+      await reconnectSpeaker(fixture, node);
     }
     return { cable: { samples } };
   });

@@ -22,6 +22,8 @@ export interface Product {
   install(berth: Berth): Promise<void>;
   /** Turns on the product's setting for keeping connections across a move, if it has one. */
   keepConnections?(berth: Berth): Promise<void>;
+  /** Changes the product's setting for marking a dead node's pods as not ready, if it has one. */
+  setMarkPods?(berth: Berth, on: boolean): Promise<void>;
 }
 
 export const berthProduct: Product = {
@@ -38,6 +40,11 @@ export const berthProduct: Product = {
     );
   },
   keepConnections: (berth) => berth.enableNftables(),
+  async setMarkPods(berth, on) {
+    // One replica must survive the node's failure.
+    await berth.controllerNodes();
+    await berth.setMarkPods(on);
+  },
 };
 
 export const metallbProduct: Product = {

@@ -10,6 +10,13 @@ test("shows the median and the 99th percentile of the figures that both products
   ]);
 });
 
+test("compares a setting that only Berth has with MetalLB's default", () => {
+  const berth = { "dead-node/marked/holder": { samples: [600] } };
+  expect(rowsOf(formatTable(berth, { "dead-node/default/holder": { samples: [50_000] } }, 0))).toEqual([
+    "| The same (Berth: markPodsNotReady) | 600 ms | 50000 ms | 1 | At most the documented target (1000): met |",
+  ]);
+});
+
 test.each([
   ["delete", 12, 10, "(12): met"],
   ["delete", 12.1, 10, "(12): missed"],

@@ -11,6 +11,8 @@ interface Row {
   readonly title: string;
   readonly unit: string;
   readonly goal?: Goal;
+  /** For a setting that only Berth has: the figure to show for MetalLB. */
+  readonly metallbFigure?: string;
 }
 
 export const ROWS = {
@@ -18,6 +20,26 @@ export const ROWS = {
     title: "Outage after a pulled cable",
     unit: "ms",
     goal: { text: "the documented target", limit: () => 500 },
+  },
+  "dead-node/default/holder": {
+    title: "The announcing node dies with one of two pods: until the last failed request",
+    unit: "ms",
+  },
+  "dead-node/marked/holder": {
+    title: "The same (Berth: markPodsNotReady)",
+    unit: "ms",
+    goal: { text: "the documented target", limit: () => 1_000 },
+    metallbFigure: "dead-node/default/holder",
+  },
+  "dead-node/default/other": {
+    title: "Another node dies with one of two pods: until the last failed request",
+    unit: "ms",
+  },
+  "dead-node/marked/other": {
+    title: "The same (Berth: markPodsNotReady)",
+    unit: "ms",
+    goal: { text: "the documented target", limit: () => 2_500 },
+    metallbFigure: "dead-node/default/other",
   },
   "planned-move": {
     title: "Of 200 open connections, those that survive a planned move (Berth: keepConnections)",
@@ -60,8 +82,9 @@ function formatCell({ samples }: Measurement, unit: string): string {
 
 /** Has a row for each figure that was measured for both products. */
 export function formatTable(berth: Figures, metallb: Figures, bareNodeMiB: number): string {
-  const rows = (Object.entries(ROWS) as [FigureName, Row][]).flatMap(([name, { title, unit, goal }]) => {
-    const [ours, theirs] = [berth[name], metallb[name]];
+  const rows = (Object.entries(ROWS) as [FigureName, Row][]).flatMap(([name, row]) => {
+    const { title, unit, goal, metallbFigure = name } = row;
+    const [ours, theirs] = [berth[name], metallb[metallbFigure as FigureName]];
     if (ours === undefined || theirs === undefined) return [];
     const limit = goal?.limit(median(theirs), bareNodeMiB) ?? Number.NaN;
     const verdict = `At most ${goal?.text} (${tenths(limit)}): ${median(ours) <= limit ? "met" : "missed"}`;

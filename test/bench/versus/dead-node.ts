@@ -1,0 +1,51 @@
+/** What clients of a Service with policy Cluster see when a node dies with one of the Service's two pods. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { MARK_PODS } from "../../e2e/berth.ts";
+import { failureSamples } from "../dead-node/measure.ts";
+import { measureOutage, PAIR, placePair, SHORT_OUTAGE_MS } from "../dead-node/outage.ts";
+import type { Failures } from "../dead-node/requests.ts";
+import { type Measurement, runs } from "../figures.ts";
+import type { VersusFixture } from "./fixture.ts";
+import { announcingNode, RECOVERY_MS, reconnectSpeaker } from "./one-service.ts";
+import type { Figures } from "./table.ts";
+
+const namespace = "default";
+
+/** MetalLB chooses the announcing node by a hash, so the pods move to that node instead. */
+async function measureRow(fixture: VersusFixture, cluster: string, dies: "holder" | "other"): Promise<Measurement> {
+  const { berth, lab } = fixture;
+  const all: Failures[] = [];
+  for (let run = 0; run < runs(2); run += 1) {
+    const holder = await announcingNode(fixture, cluster);
+    const other = lab.nodes.find(({ name }) => name !== holder)?.name ?? "";
+    await placePair(berth, [holder, other], namespace);
+    const now = await announcingNode(fixture, cluster);
+    if (now !== holder) throw new Error(`${cluster} moved from ${holder} to ${now} before the fault`);
+    await lab.exec("c1", ["ip", "neighbour", "flush", "to", cluster]);
+    const victim = dies === "holder" ? holder : other;
+    const outage = { namespace, victim, client: "c1", addresses: { cluster }, downMs: SHORT_OUTAGE_MS };
+    all.push((await measureOutage(lab, outage)).failures.cluster);
+    await reconnectSpeaker(fixture, victim);
+    await sleep(RECOVERY_MS);
+  }
+  return failureSamples(all);
+}
+
+export async function measureDeadNode(fixture: VersusFixture): Promise<Figures> {
+  const { berth, product } = fixture;
+  await placePair(berth, ["n1", "n2"], namespace);
+  const figures = await fixture.withService({ app: PAIR }, async (address) => {
+    const all: Figures = {};
+    const measureRows = async (setting: "default" | "marked") => {
+      await product.setMarkPods?.(berth, setting === "marked");
+      for (const dies of ["holder", "other"] as const)
+        all[`dead-node/${setting}/${dies}`] = await measureRow(fixture, address, dies);
+    };
+    await measureRows("default");
+    if (product.setMarkPods !== undefined) await measureRows("marked");
+    return all;
+  });
+  await product.setMarkPods?.(berth, MARK_PODS);
+  await berth.kubectl("delete", "deployment", PAIR, "--cascade=foreground");
+  return figures;
+}
