@@ -60,3 +60,11 @@ export const bgpAddressesUnannounced = gauge(
   "berth_bgp_addresses_unannounced",
   "Assigned addresses that use BGP, but for which no node announces a route",
 );
+export const podsMarked = counter(
+  "berth_pods_marked_not_ready_total",
+  "Pods marked not ready because their node seemed dead. Either replica may count them",
+);
+export const podMarksUndone = counter(
+  "berth_pod_marks_undone_total",
+  "Marked pods that the controller made ready again before their kubelet did",
+);

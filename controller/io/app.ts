@@ -1,9 +1,11 @@
 /**
- * Assembles the controller from its caches, work queue and leader election. Only the leader acts. A standby keeps its
- * caches warm.
+ * Assembles the controller from its caches, work queue and leader election. Only the leader acts, except for
+ * marking a dead node's pods. A standby keeps its caches warm.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { createLoop, type Loop } from "../../lib/kube/reconcile-loop.ts";
+import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
+import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -11,6 +13,8 @@ import type { Random } from "../../lib/runtime/random.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "../leader/leader-loop.ts";
 import { Controller } from "./controller.ts";
+import { tryConnect } from "./dead-nodes/kubelet-ports.ts";
+import { MarkPodsSetting } from "./dead-nodes/setting.ts";
 import { Layer2Reconciler } from "./layer2-reconciler.ts";
 import type { Page, PageSource } from "./page.ts";
 import { createWarningSender } from "./warnings.ts";
@@ -48,6 +52,7 @@ export class App {
   readonly #leader: Leader;
   readonly #controller: Controller;
   readonly #layer2: Layer2Reconciler;
+  readonly #markPods: MarkPodsSetting;
   readonly #page: Page | undefined;
   /** This process is the elected leader. Work starts once the caches have synced too. */
   #elected = false;
@@ -72,30 +77,27 @@ export class App {
       name: LEADER_LEASE,
       identity: options.identity,
       onEvent: (event) => this.#onLeaderEvent(event),
-      /** The leader's Lease lists the free addresses that the node agents should probe. */
-      annotations: () => this.#controller.leaseAnnotations(options.probeFreeAddresses),
+      annotations: () => this.#leaseAnnotations(),
       clock,
       random,
       log,
     });
+    const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
     this.#controller = new Controller({
       api,
       ...this.#watches,
       enqueue: (key) => this.#loop.add(key),
       clock,
       isLeader: () => this.#leader.isLeading(),
-      warn: createWarningSender({ api, clock, log, instance: options.podName || options.identity }),
+      warn,
       log,
       classLess: options.classLess,
       namespace: options.namespace,
     });
     const isActive = () => this.#working && this.#leader.isLeading();
-    this.#layer2 = new Layer2Reconciler({
-      ...options,
-      ...this.#watches,
-      renewals: this.#controller.renewals,
-      isActive,
-    });
+    const shared = { ...options, ...this.#watches, renewals: this.#controller.renewals };
+    this.#layer2 = new Layer2Reconciler({ ...shared, isActive });
+    this.#markPods = new MarkPodsSetting({ ...shared, warn, tryConnect });
     this.#page = options.startPage?.({
       namespace: options.namespace,
       api,
@@ -120,6 +122,7 @@ export class App {
     await this.#loop.stop();
     this.#stopWorking();
     await this.#leader.stop();
+    await this.#markPods.stop();
     this.#watches.stop();
     this.#page?.close();
   }
@@ -128,6 +131,12 @@ export class App {
   notReady(): string | undefined {
     const missing = this.#watches.missing();
     return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
+  }
+
+  /** Tells the speakers which free addresses to probe, and whether to probe peers that hold no address. */
+  #leaseAnnotations(): Readonly<Record<string, string>> | undefined {
+    const annotations = this.#controller.leaseAnnotations(this.#options.probeFreeAddresses);
+    return annotations && { ...annotations, [MARK_PODS_ANNOTATION]: this.#markPods.status };
   }
 
   #handlers(): WatchHandlers {
@@ -149,13 +158,15 @@ export class App {
         this.#layer2.onNode(name);
       },
       onLease: (key) => {
-        this.#controller.onLease(key);
+        const isRenewal = this.#controller.onLease(key);
         this.#layer2.onLease(key);
+        this.#markPods.onSpeakerLease(nodeOfLeaseKey(key) ?? "", this.#watches.leases.get(key)?.gonePeers, isRenewal);
       },
       onServiceCidr: () => this.#controller.onServiceCidr(),
       onBgpPeer: (name) => this.#controller.onBgpPeer(name),
       onSynced: () => {
         this.#page?.onSynced();
+        this.#markPods.start();
         this.#startWorkingIfReady();
       },
     };
@@ -175,12 +186,14 @@ export class App {
       case "rollback":
         this.#controller.onEtcdRestored();
         this.#watches.relist();
+        for (const informer of this.#markPods.informers) informer.relist();
         return;
       case "api-responded":
         // The API server responded to a Lease request, which happens every 2 s, so informers whose list failed need not
         // wait out their back-off. Do this on every response rather than once, because the first lists after an API
         // server restart can fail too.
         this.#watches.retryNow();
+        for (const informer of this.#markPods.informers) informer.retryNow();
         return;
       // A Lease request got no response. The leader election has already closed the connections and will retry.
       case "pulse-lost":

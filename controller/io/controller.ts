@@ -172,13 +172,16 @@ export class Controller {
     if (this.#active) this.#cluster.onServiceCidr();
   }
 
-  onLease(key: string): void {
+  /** Returns whether the change is a renewal. */
+  onLease(key: string): boolean {
     const { leases, clock } = this.#deps;
     const node = nodeOfLeaseKey(key);
     const isRenewal = node !== undefined && this.renewals.observe(node, leases.get(key), clock.monotonicMs());
-    if (!this.#active) return;
-    this.#cluster.onLease(key);
-    this.#bgp.onLease(key, isRenewal);
+    if (this.#active) {
+      this.#cluster.onLease(key);
+      this.#bgp.onLease(key, isRenewal);
+    }
+    return isRenewal;
   }
 
   onBgpPeer(name: string): void {

@@ -1,5 +1,5 @@
 /**
- * Builds and rate-limits the Warning events (events.k8s.io/v1) for Services, pools and BGPPeers. Success produces no
+ * Builds and rate-limits the Warning events (events.k8s.io/v1) for Services, pools, BGPPeers and pods. Success produces no
  * event, and the same warning is sent at most once in ten minutes.
  */
 import { asInteger, fields, type Json } from "../../lib/model/decode.ts";
@@ -7,12 +7,12 @@ import type { ObjectMeta } from "../../lib/model/meta.ts";
 import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 
 export interface Warning {
-  readonly kind: "Service" | "IPPool" | "BGPPeer";
+  readonly kind: "Service" | "IPPool" | "BGPPeer" | "Pod";
   readonly apiVersion: string;
   readonly meta: ObjectMeta;
   readonly reason: string;
   /** What Berth was doing. The events API requires it. */
-  readonly action: "AssignAddress" | "ReadPool" | "Announce";
+  readonly action: "AssignAddress" | "ReadPool" | "Announce" | "MarkPod";
   readonly message: string;
 }
 

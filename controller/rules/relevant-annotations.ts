@@ -3,14 +3,20 @@
  * the rest saves cache memory, and time on every reconcile. There can be thousands of Services with up to 256 KiB of
  * annotations each, and `kubectl apply` stores a copy of the whole object in an annotation.
  */
+import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
 import { asText, fields, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import { parseService, type Service } from "../../lib/model/service.ts";
 import { byteLength, truncateToBytes } from "../../lib/model/text.ts";
 import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTATIONS } from "./requests.ts";
 import { mayBeMeantForBerth } from "./unknown-annotations.ts";
 
-/** These request pools, specific addresses, a change to a different address ("renumber"), and address sharing. */
-const SUPPORTED_ANNOTATIONS = [...POOL_ANNOTATIONS, ...IPS_ANNOTATIONS, RENUMBER_ANNOTATION, ...SHARING_ANNOTATIONS];
+const SUPPORTED_ANNOTATIONS = [
+  MARK_PODS_ANNOTATION,
+  ...POOL_ANNOTATIONS,
+  ...IPS_ANNOTATIONS,
+  RENUMBER_ANNOTATION,
+  ...SHARING_ANNOTATIONS,
+];
 /** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;
 /**

@@ -5,6 +5,7 @@
 
 import { formatIp } from "../../lib/address/ip.ts";
 import { parseAddresses } from "../../lib/address/user-input.ts";
+import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
 import type { Service } from "../../lib/model/service.ts";
 import {
   IPS_ANNOTATIONS,
@@ -24,6 +25,7 @@ const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliase
   { sources: SHARING_ANNOTATIONS, aliases: ["share", "shared-ip", "allow-shared"] },
   /** berth.dev/renumber asks for the Service's address to be replaced with a different one. */
   { sources: [RENUMBER_ANNOTATION], aliases: [] },
+  { sources: [MARK_PODS_ANNOTATION], aliases: [] },
 ];
 const DOMAINS = ["berth.dev", "metallb.io", "metallb.universe.tf"];
 const KNOWN_SUFFIXES: ReadonlySet<string> = new Set(

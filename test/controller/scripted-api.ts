@@ -227,7 +227,9 @@ function applyJsonPatch(object: JsonObject, operations: readonly Json[]): JsonOb
     const [first = "", second] = (asText(path) ?? "").split("/").slice(1);
     const found = second === undefined ? result[first] : fields(result[first])[second];
     if (op === "test" && found !== value) throw new KubeError("api-refused", "test failed", { status: 422 });
-    if (op === "replace") result = { ...result, [first]: value };
+    if (op !== "replace") continue;
+    if (second === "resourceVersion" && found !== value) throw new KubeError("conflict", "modified", { status: 409 });
+    result = { ...result, [first]: second === undefined ? value : { ...fields(result[first]), [second]: value } };
   }
   return result;
 }

@@ -45,8 +45,14 @@ export const owners: Readonly<Record<string, Owner>> = {
   koffi: sockets,
   "raw-socket": sockets,
   "node:net": {
-    files: [...sockets.files, "speaker/bgp/io/**", "cli/io/{reachability,ui}.ts", "cli/connect/**"],
-    reason: `${sockets.reason}; the CLI checks whether an address is reachable, and forwards a port`,
+    files: [
+      ...sockets.files,
+      "speaker/bgp/io/**",
+      "controller/io/dead-nodes/kubelet-ports.ts",
+      "cli/io/{reachability,ui}.ts",
+      "cli/connect/**",
+    ],
+    reason: `${sockets.reason}; the controller connects to kubelets; the CLI checks whether an address is reachable, and forwards a port`,
   },
   "node:dgram": sockets,
   "node:tls": apiConnections,

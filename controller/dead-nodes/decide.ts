@@ -1,0 +1,67 @@
+/** Decides which pods of a dead node are marked not ready. */
+import { hasOptedOutOfMarking } from "../../lib/model/dead-nodes.ts";
+import type { Service } from "../../lib/model/service.ts";
+import { isManagedByBerth } from "../plan/plan.ts";
+import type { PodRef, PodSlice } from "./objects.ts";
+
+export interface ServiceView {
+  readonly slices: readonly PodSlice[];
+  /** `key` is `namespace/name`. */
+  serviceOf(key: string): Service | undefined;
+  /** Whether Berth manages Services that have no loadBalancerClass. */
+  readonly classLess: boolean;
+}
+
+export interface MarkInput extends ServiceView {
+  readonly node: string;
+  /** All nodes that seem dead. */
+  readonly suspects: ReadonlySet<string>;
+  readonly nodeCount: number;
+}
+
+export interface MarkDecision {
+  readonly pod: PodRef;
+  /** Why the pod must be left ready, as a clause; undefined if it is to be marked. */
+  readonly objection: string | undefined;
+}
+
+/**
+ * Returns a decision for each ready pod behind Berth's Services on the node, or none if the node does not seem dead.
+ * Readiness belongs to the pod, so every Service that selects the pod has a say, whether or not it is Berth's.
+ */
+export function decideMarks(input: MarkInput): readonly MarkDecision[] {
+  const { node, suspects, nodeCount, slices } = input;
+  const pods = suspects.has(node) ? podsBehindBerth(input, node, true) : [];
+  if (pods.length === 0) return [];
+  if (suspects.size * 2 > nodeCount)
+    return pods.map((pod) => ({ pod, objection: "more than half of the nodes seem dead" }));
+  // kube-proxy uses only the endpoints of an address's own IP family.
+  const familyOf = ({ service, addressType }: PodSlice) => `${service} ${addressType}`;
+  const surviving = new Set(
+    slices.filter(({ endpoints }) => endpoints.some((one) => one.ready && !suspects.has(one.node))).map(familyOf),
+  );
+  const objections = new Map<string, string>();
+  for (const slice of slices) {
+    for (const { pod, ready } of slice.endpoints.filter((endpoint) => endpoint.node === node)) {
+      if (pod === undefined) continue;
+      if (hasOptedOutOfMarking(input.serviceOf(slice.service)?.meta.annotations ?? {}))
+        objections.set(pod.uid, `Service ${slice.service} has opted out`);
+      else if (ready && !surviving.has(familyOf(slice)))
+        objections.set(pod.uid, `Service ${slice.service} has no other ready endpoint on a live node`);
+    }
+  }
+  return pods.map((pod) => ({ pod, objection: objections.get(pod.uid) }));
+}
+
+/** The node's pods that are ready, or not ready, endpoints of Berth's Services. */
+export function podsBehindBerth(view: ServiceView, node: string, isReady: boolean): readonly PodRef[] {
+  const pods = new Map<string, PodRef>();
+  for (const slice of view.slices) {
+    for (const { pod, node: podNode, ready } of slice.endpoints) {
+      if (pod === undefined || podNode !== node || ready !== isReady) continue;
+      const service = view.serviceOf(slice.service);
+      if (service !== undefined && isManagedByBerth(service, view.classLess)) pods.set(pod.uid, pod);
+    }
+  }
+  return [...pods.values()];
+}

@@ -1,0 +1,63 @@
+/** The parts of EndpointSlices and Nodes that marking pods needs. */
+import { parseIp } from "../../lib/address/ip.ts";
+import { asBoolean, asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
+import { parseNode } from "../../lib/model/node.ts";
+
+export interface PodRef {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string;
+}
+
+/** Unlike lib/model's EndpointSlice, it names the pods, and keeps the endpoints of a headless Service without ports. */
+export interface PodSlice {
+  /** `namespace/name`. */
+  readonly service: string;
+  readonly addressType: string;
+  /** `pod` is undefined, and `node` may be "", for an endpoint that is not a pod. */
+  readonly endpoints: readonly { readonly node: string; readonly ready: boolean; readonly pod: PodRef | undefined }[];
+}
+
+export function parsePodSlice(raw: Json): PodSlice | undefined {
+  const meta = parseMeta(raw);
+  if (meta === undefined) return undefined;
+  // The namespace in a targetRef is ignored, so that a hand-written slice cannot affect another tenant's pods.
+  const { namespace } = meta;
+  const endpoints = items(fields(raw)["endpoints"]).map((item) => {
+    const { nodeName, conditions, targetRef } = fields(item);
+    const { kind, name, uid } = fields(targetRef);
+    return {
+      node: asText(nodeName) ?? "",
+      ready: asBoolean(fields(conditions)["ready"]) ?? true,
+      pod: kind === "Pod" ? { namespace, name: asText(name) ?? "", uid: asText(uid) ?? "" } : undefined,
+    };
+  });
+  const service = `${namespace}/${meta.labels[SERVICE_NAME_LABEL] ?? ""}`;
+  return { service, addressType: asText(fields(raw)["addressType"]) ?? "", endpoints };
+}
+
+export interface NodeStatus {
+  readonly name: string;
+  readonly ready: boolean;
+  readonly bootId: string;
+  /** Undefined if the Node has no IP address. */
+  readonly kubelet: { readonly host: string; readonly port: number } | undefined;
+}
+
+const DEFAULT_KUBELET_PORT = 10_250;
+
+export function parseNodeStatus(raw: Json): NodeStatus | undefined {
+  const node = parseNode(raw);
+  if (node === undefined) return undefined;
+  const { nodeInfo, daemonEndpoints } = fields(fields(raw)["status"]);
+  const ips = node.addresses.filter(({ address }) => parseIp(address).ok);
+  const host = (ips.find(({ type }) => type === "InternalIP") ?? ips[0])?.address;
+  const port = asInteger(fields(fields(daemonEndpoints)["kubeletEndpoint"])["Port"]) || DEFAULT_KUBELET_PORT;
+  return {
+    name: node.meta.name,
+    ready: node.ready,
+    bootId: asText(fields(nodeInfo)["bootID"]) ?? "",
+    kubelet: host === undefined ? undefined : { host, port },
+  };
+}

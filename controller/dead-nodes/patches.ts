@@ -1,0 +1,59 @@
+/**
+ * The JSON patches for pods/status that mark a pod not ready and undo the mark. Kubernetes' node lifecycle controller
+ * makes the same write (MarkPodsNotReady), but only once the Node is NotReady.
+ */
+import { MARK_REASON } from "../../lib/model/dead-nodes.ts";
+import { asText, fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
+import type { NodeStatus, PodRef } from "./objects.ts";
+
+/** `pod` is the whole object. Returns undefined if it needs no change. `nowText` is in RFC 3339 format. */
+export type PodPatcher = (pod: Json, ref: PodRef, node: NodeStatus, nowText: string) => Json | undefined;
+
+export const markPatch: PodPatcher = (pod, ref, node, nowText) => {
+  if (!isTrue(pod, "Ready")) return undefined;
+  const ready = { status: "False", reason: MARK_REASON, message: markMessage(node), lastTransitionTime: nowText };
+  return readyPatch(pod, ref, node, ready);
+};
+
+/**
+ * A kubelet normally restores the condition, but only after several seconds, and not always (kubernetes/kubernetes
+ * issue 80968). After a reboot the rest of the pod's status is stale, so the mark stays until the kubelet replaces it.
+ */
+export const undoPatch: PodPatcher = (pod, ref, node, nowText) => {
+  const { status, reason, message } = conditionOf(pod, "Ready");
+  const isOwnMark = status === "False" && reason === MARK_REASON && message === markMessage(node);
+  const gates = items(fields(fields(pod)["spec"])["readinessGates"]).map((gate) => fields(gate)["conditionType"]);
+  if (!isOwnMark || !["ContainersReady", ...gates].every((type) => isTrue(pod, type))) return undefined;
+  return readyPatch(pod, ref, node, { status: "True", lastTransitionTime: nowText });
+};
+
+/** The message stores the boot ID, so that any controller process can tell whether the node has rebooted since. */
+function markMessage({ name, bootId }: NodeStatus): string {
+  return `Berth found node ${name} unreachable (boot ID ${bootId})`;
+}
+
+/** Returns undefined if the pod has been replaced by another of the same name. */
+function readyPatch(pod: Json, { uid }: PodRef, node: NodeStatus, ready: JsonObject): Json | undefined {
+  const { metadata, spec } = fields(pod);
+  if (fields(metadata)["uid"] !== uid || fields(spec)["nodeName"] !== node.name) return undefined;
+  const conditions = conditionsOf(pod).map((one) => (one["type"] === "Ready" ? { type: "Ready", ...ready } : one));
+  return [
+    { op: "test", path: "/metadata/uid", value: uid },
+    { op: "test", path: "/spec/nodeName", value: node.name },
+    // Unlike a failed test, an old resourceVersion gives a conflict. That is routine, since both replicas write.
+    { op: "replace", path: "/metadata/resourceVersion", value: asText(fields(metadata)["resourceVersion"]) ?? "" },
+    { op: "replace", path: "/status/conditions", value: conditions },
+  ];
+}
+
+function conditionsOf(pod: Json): readonly JsonObject[] {
+  return items(fields(fields(pod)["status"])["conditions"]).map(fields);
+}
+
+function conditionOf(pod: Json, type: Json | undefined): JsonObject {
+  return conditionsOf(pod).find((condition) => condition["type"] === type) ?? {};
+}
+
+function isTrue(pod: Json, type: Json | undefined): boolean {
+  return conditionOf(pod, type)["status"] === "True";
+}
