@@ -118,7 +118,7 @@ prometheus:
     annotations: {}
 
 # Restrict the controller to egress on the API server's ports, and ingress for health checks and metrics. Speakers use
-# the host network, where NetworkPolicies do not apply.
+# the host network, where NetworkPolicies do not apply. With markPodsNotReady, the kubelets' port 10250 is allowed too.
 networkpolicies:
   enabled: false
   # Port that the API server listens on, behind the `kubernetes` Service.

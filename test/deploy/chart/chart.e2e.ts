@@ -380,6 +380,13 @@ describe("the chart", () => {
     expect(addressOf("10.0.0.7", endpoint?.relabelings)).toBe("10.0.0.7:7474");
   });
 
+  test("with markPodsNotReady, the network policy also lets the controller reach the kubelets", async () => {
+    const objects = await render(["networkpolicies.enabled=true", "controller.markPodsNotReady=true"]);
+    expect(objects["NetworkPolicy berth-controller"]).toMatchObject({
+      spec: { egress: [expect.anything(), { ports: [{ protocol: "TCP", port: 10250 }] }] },
+    });
+  });
+
   test("the network policy lets the controller reach the API server's configured port, and admits its probes", async () => {
     const objects = await render(["networkpolicies.enabled=true", "networkpolicies.apiPort=16443"]);
     const port = controllerCommand().getOptionValue("healthPort");
