@@ -160,7 +160,9 @@ export class NftablesKeeper {
     const { runNft, log } = this.#options;
     this.#isCheckDue = false;
     for (const [family, table] of this.#tables) {
-      if (!table.exists || (await runNft(renderCheck(family))).ok) continue;
+      if (!table.exists) continue;
+      const check = await runNft(renderCheck(family));
+      if (check.ok || check.reason.kind === "aborted") continue;
       log.warn({ family }, "Restoring an nftables table that is missing");
       table.markMissing();
     }

@@ -2,7 +2,7 @@
 import type { NftablesFeature } from "../../../lib/model/nftables-report.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { LIVE_SECONDS, renderTable, type TablePlan } from "../rules.ts";
-import type { RunNft } from "./kernel.ts";
+import type { NftFailure, RunNft } from "./kernel.ts";
 
 /** Often enough that the table stays active through an update or a crash loop of the speaker. */
 const RENEW_MS = (LIVE_SECONDS * 1_000) / 5;
@@ -42,12 +42,12 @@ export class Table {
     const due = features.filter((feature) => atMs >= (this.#failures.get(feature)?.retryAtMs ?? atMs));
     const attempts = due.length > 1 ? [due, ...due.map((feature) => [feature])] : [due];
     for (const attempt of attempts) {
-      const error = await this.#apply(plan, attempt);
+      const failure = await this.#apply(plan, attempt);
       // If nft could not start or was killed, the rules are not at fault. The old ones stay until the next update.
-      const isRejected = error?.includes("Error:") === true;
+      const isRejected = failure?.kind === "rejected";
       for (const feature of attempt) {
-        if (error === undefined) this.#failures.delete(feature);
-        else this.#failures.set(feature, { error, retryAtMs: isRejected ? atMs + RETRY_MS : atMs });
+        if (failure === undefined) this.#failures.delete(feature);
+        else this.#failures.set(feature, { error: failure.message, retryAtMs: isRejected ? atMs + RETRY_MS : atMs });
       }
       if (!isRejected) return;
     }
@@ -55,8 +55,7 @@ export class Table {
     await this.#apply(plan, []);
   }
 
-  /** Resolves with the error, if any. */
-  async #apply(plan: TablePlan, features: readonly NftablesFeature[]): Promise<string | undefined> {
+  async #apply(plan: TablePlan, features: readonly NftablesFeature[]): Promise<NftFailure | undefined> {
     const script = renderTable({
       family: plan.family,
       addresses: features.length === 0 ? [] : plan.addresses,

@@ -5,22 +5,28 @@ import { silentLogger } from "../../../lib/runtime/log.ts";
 import { fail, ok } from "../../../lib/runtime/result.ts";
 import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
 import { type HostState, NftablesKeeper } from "../../../speaker/nftables/io/keeper.ts";
+import type { NftFailure } from "../../../speaker/nftables/io/kernel.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 import { LINKS, link, viewOf, vip } from "./fixtures.ts";
 
 const ACTING = { type: "acting" } as HeartbeatEvent;
-const NO_MODULE = "/dev/stdin:8:5-29: Error: Could not process rule: No such file or directory\n    dup to 127.0.0.1\n";
+const rejected = (message: string): NftFailure => ({ kind: "rejected", message });
+const aborted = (message: string): NftFailure => ({ kind: "aborted", message });
+const NO_TABLE = rejected("Error: No such file or directory");
+const NO_MODULE = rejected(
+  "/dev/stdin:8:5-29: Error: Could not process rule: No such file or directory\n    dup to 127.0.0.1\n",
+);
 const BOTH = ["keepConnections", "answerPing"] as const;
 
 function setUp(host: Partial<HostState> = {}, view = viewOf("n2")) {
   const [api, time] = [new FakeApi(), new FakeTime()];
-  const kernel = { table: "", writes: 0, reject: (_script: string): string | undefined => undefined };
+  const kernel = { table: "", writes: 0, reject: (_script: string): NftFailure | undefined => undefined };
   const reports: NftablesReport[] = [];
   const crdProblems: string[] = [];
   const keeper = new NftablesKeeper({
     ...{ features: BOTH, node: "n2", instance: "pod/1", podName: "pod", api, clock: time, log: silentLogger },
     runNft: async (script) => {
-      if (script.startsWith("list")) return kernel.table === "" ? fail("Error: No such file or directory") : ok("");
+      if (script.startsWith("list")) return kernel.table === "" ? fail(NO_TABLE) : ok("");
       kernel.writes += 1;
       const error = kernel.reject(script);
       if (error === undefined) kernel.table = script;
@@ -88,10 +94,10 @@ test("a kernel without dup still replies to ping, gets one event, and is tried a
 });
 
 test.each([
-  ["Error: Could not process rule: Operation not permitted", "lacks the NET_ADMIN capability"],
-  ["spawn nft ENOENT", "the image has no nft program"],
-  ["ended by SIGKILL", "nft failed (ended by SIGKILL)"],
-])("'%s' is reported for both features", async (error, cause) => {
+  [rejected("Error: Could not process rule: Operation not permitted"), "lacks the NET_ADMIN capability"],
+  [aborted("spawn nft ENOENT"), "the image has no nft program"],
+  [aborted("ended by SIGKILL"), "nft failed (ended by SIGKILL)"],
+])("%j is reported for both features", async (error, cause) => {
   const { kernel, reports, start, after } = setUp();
   kernel.reject = () => error;
   await start();
@@ -119,7 +125,7 @@ test("if nft cannot start, the rules stay in place and the next update tries aga
   const { kernel, reports, start, after } = setUp();
   await start();
   const rules = kernel.table;
-  kernel.reject = (script) => (script === rules ? "spawn nft EAGAIN" : undefined);
+  kernel.reject = (script) => (script === rules ? aborted("Error: spawn ENOMEM") : undefined);
   await after(120_000);
   expect(kernel.table).toBe(rules);
   kernel.reject = () => undefined;

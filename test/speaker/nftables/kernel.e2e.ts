@@ -1,0 +1,31 @@
+/** Runs the real `nft` in an empty network namespace. Needs root. */
+import { execFileSync } from "node:child_process";
+import { beforeAll, expect, test } from "@jest/globals";
+import { root } from "../../../scripts/image/names.ts";
+import { searchPath } from "../../lab/host/run.ts";
+import { ensurePackages } from "../../lab/toolchain/packages.ts";
+
+beforeAll(() => ensurePackages(console.log), 600_000);
+
+/** Evaluates an expression in a new process, with the exports of kernel.ts as `kernel`. */
+function evaluate(expression: string, wrapper: readonly string[] = []): unknown {
+  const program = `import * as kernel from "${root}/speaker/nftables/io/kernel.ts";
+    console.log(JSON.stringify(await (${expression})));`;
+  const argv = ["--net", ...wrapper, process.execPath, "--input-type=module", "--eval", program];
+  return JSON.parse(execFileSync("unshare", argv, { env: { PATH: searchPath }, encoding: "utf8" }));
+}
+
+test("a valid script succeeds", () => {
+  expect(evaluate('kernel.runNft("add table ip berth")')).toEqual({ ok: true, value: "" });
+});
+
+test.each([
+  ["the kernel refuses the script", "0", "rejected", "No such file"],
+  ["nft is missing", 'process.env.PATH = "/nonexistent"', "aborted", "ENOENT"],
+  ["spawning throws", 'process.env.HUGE = "x".repeat(4_000_000)', "aborted", "E2BIG"],
+])("the failure has the right kind if %s", (_, prepare, kind, cause) => {
+  expect(evaluate(`${prepare}, kernel.runNft("delete table ip berth")`)).toEqual({
+    ok: false,
+    reason: { kind, message: expect.stringContaining(cause) },
+  });
+});
