@@ -1405,7 +1405,7 @@ spec:
                             maxLength: 253
                           until:
                             type: string
-                            description: Time at which forwarding to the node ends.
+                            description: Time at which forwarding to the node ends, by that node's clock.
                             format: date-time
                 conditions:
                   type: array

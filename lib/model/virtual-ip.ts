@@ -85,7 +85,7 @@ export interface Holder {
 
 export type PreviousHolder = {
   readonly node: string;
-  /** When forwarding to the node ends, in RFC 3339 format. */
+  /** When forwarding to the node ends, by that node's own clock, in RFC 3339 format. */
   readonly until: string;
 };
 
@@ -167,20 +167,23 @@ export function requestedMoveTarget({ meta, holder }: VirtualIP): string {
   return holder !== undefined && epoch === String(holder.epoch) ? node : "";
 }
 
-/** The previous holders to which connections are still forwarded at `wallMs`. */
-export function drainingHolders(holder: Holder | undefined, wallMs: number): readonly PreviousHolder[] {
-  return (holder?.previous ?? []).filter(({ until }) => Date.parse(until) > wallMs);
+/** The current time on a node's wall clock, in milliseconds. The nodes' clocks need not agree. */
+export type WallMsOf = (node: string) => number;
+
+/** The previous holders to which connections are still forwarded. */
+export function drainingHolders(holder: Holder | undefined, wallMsOf: WallMsOf): readonly PreviousHolder[] {
+  return (holder?.previous ?? []).filter(({ node, until }) => Date.parse(until) > wallMsOf(node));
 }
 
-/** The value of `previous` for the record `next`, which replaces `current` at `wallMs`. */
+/** The value of `previous` for the record `next`, which replaces `current`. */
 export function nextPreviousHolders(
   current: Holder | undefined,
   next: Pick<Holder, "node" | "reason">,
-  wallMs: number,
+  wallMsOf: WallMsOf,
   drainMs: number,
 ): readonly PreviousHolder[] {
   const node = current === undefined || next.reason === "holder-unreachable" ? "" : current.node;
-  return [{ node, until: new Date(wallMs + drainMs).toISOString() }, ...drainingHolders(current, wallMs)]
+  return [{ node, until: new Date(wallMsOf(node) + drainMs).toISOString() }, ...drainingHolders(current, wallMsOf)]
     .filter((previous) => previous.node !== "" && previous.node !== next.node)
     .slice(0, PREVIOUS_HOLDERS_MAX);
 }

@@ -6,6 +6,7 @@
 import type { Family } from "../../lib/address/ip.ts";
 import type { SpeakerInterface } from "../../lib/model/speaker-interface.ts";
 import { drainingHolders } from "../../lib/model/virtual-ip.ts";
+import { estimateWallClocks, type Now } from "../lease/peer-clocks.ts";
 import type { PeersState } from "../lease/peer-leases.ts";
 import type { Link } from "../sockets/link.ts";
 import type { ServedAddress } from "./addresses.ts";
@@ -37,11 +38,6 @@ export interface Layer2View {
   >;
 }
 
-export interface Now {
-  readonly monotonicMs: number;
-  readonly wallMs: number;
-}
-
 /** All of `served` must have the same IP family. */
 export function planHops(
   served: readonly ServedAddress[],
@@ -50,13 +46,14 @@ export function planHops(
   now: Now,
 ): readonly Hop[] {
   const living = interfacesOfLivingPeers(view, now.monotonicMs);
+  const wallMsOf = estimateWallClocks(view.peerLeases, now);
   const indexes = new Map(links.map(({ name, index }) => [name, index]));
   const hops = new Map<string, Hop & { readonly addresses: string[] }>();
   const ownAddresses = new Set(links.flatMap((link) => link.addresses.map(({ address }) => address)));
   for (const { name, address, family, holder } of served) {
     // Another program has configured the address on this node, and its packets must not be diverted.
     if (ownAddresses.has(address)) continue;
-    const members = new Set([holder?.node ?? "", ...drainingHolders(holder, now.wallMs).map(({ node }) => node)]);
+    const members = new Set([holder?.node ?? "", ...drainingHolders(holder, wallMsOf).map(({ node }) => node)]);
     for (const usable of view.placements.get(name)?.eligibility.usable ?? []) {
       const own = view.interfaces.find((iface) => iface.name === usable.interface);
       const interfaceIndex = indexes.get(usable.interface);

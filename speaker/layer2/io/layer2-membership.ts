@@ -126,7 +126,7 @@ export class Layer2Membership {
     const kernel = readKernel();
     return (
       vip.holder?.node === node ||
-      drainingHolders(vip.holder, clock.wallMs()).some((previous) => previous.node === node) ||
+      drainingHolders(vip.holder, () => clock.wallMs()).some((previous) => previous.node === node) ||
       matchesSelector(vip.l2.nodeSelector, this.#labels) ||
       isAnsweredByKernel(vip, kernel) ||
       isAnsweredByProxyArp(vip, kernel)

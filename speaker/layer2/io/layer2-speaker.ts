@@ -13,6 +13,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
+import { estimateWallClocks } from "../../lease/peer-clocks.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Effect } from "../election/types.ts";
 import type { FromWorker, ToWorker } from "../frames/messages.ts";
@@ -259,7 +260,9 @@ export class Layer2Speaker {
     const { connectionDrainMs, clock } = this.#options;
     if (connectionDrainMs === undefined) return effect;
     const current = this.state.addresses.get(effect.name)?.record;
-    const previous = nextPreviousHolders(current, effect.holder, clock.wallMs(), connectionDrainMs);
+    const now = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+    const wallMsOf = estimateWallClocks(this.state.peerLeases, now);
+    const previous = nextPreviousHolders(current, effect.holder, wallMsOf, connectionDrainMs);
     return previous.length === 0 ? effect : { ...effect, holder: { ...effect.holder, previous } };
   }
 

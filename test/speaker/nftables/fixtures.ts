@@ -43,8 +43,12 @@ export function vip(
 
 type LeaseState = "fresh" | "expired" | "released" | "none";
 
-/** The view of `node` in a cluster of n1 to n5, whose Leases last changed at time 0. */
-export function viewOf(node: string, leases: Readonly<Record<string, LeaseState>> = {}): Layer2View {
+/** The view of `node` in a cluster of n1 to n5, whose Leases last changed at monotonic time 0. */
+export function viewOf(
+  node: string,
+  leases: Readonly<Record<string, LeaseState>> = {},
+  renewTimes: Readonly<Record<string, string>> = {},
+): Layer2View {
   const others = ["n1", "n2", "n3", "n4", "n5"].filter((name) => name !== node);
   let peerLeases = initialPeers(node, 0);
   for (const name of [node, ...others]) {
@@ -54,7 +58,10 @@ export function viewOf(node: string, leases: Readonly<Record<string, LeaseState>
       { ...eth, name: "lan", subnets: ["10.0.0.0/24"], address4: `10.0.0.${name[1]}`, linkLocal: `fe80::${name[1]}` },
     ];
     const annotations = { "berth.dev/interfaces": JSON.stringify(interfaces) };
-    const lease = parseSpeakerLease({ metadata: { name: `berth-speaker-${name}`, annotations } });
+    const lease = parseSpeakerLease({
+      metadata: { name: `berth-speaker-${name}`, annotations },
+      spec: { renewTime: renewTimes[name] ?? "" },
+    });
     if (lease !== undefined) peerLeases = stepPeers(peerLeases, { type: "lease", lease }, 0).state;
   }
   return {

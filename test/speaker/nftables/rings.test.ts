@@ -1,5 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { nextPreviousHolders } from "../../../lib/model/virtual-ip.ts";
+import { estimateWallClocks } from "../../../speaker/lease/peer-clocks.ts";
 import { toServedAddress } from "../../../speaker/nftables/addresses.ts";
 import { type Layer2View, planHops } from "../../../speaker/nftables/rings.ts";
 import { FAR_FUTURE, LINKS, viewOf, vip } from "./fixtures.ts";
@@ -40,6 +41,15 @@ describe("the next node", () => {
     expect(hopOf(viewOf("n4"), previous)).toBe("");
   });
 
+  test.each([
+    ["behind", "2025-12-31T22:00:00Z", "2025-12-31T22:01:00Z"],
+    ["ahead", "2026-01-01T02:00:00Z", "2026-01-01T02:01:00Z"],
+  ])("is a previous holder for exactly the drain time, although its clock is two hours %s", (_, renewTime, until) => {
+    const view = viewOf("n4", {}, { n1: renewTime });
+    const hopAt = (monotonicMs: number) => hopOf(view, [{ node: "n1", until }], { monotonicMs });
+    expect([hopAt(59_000), hopAt(60_000)]).toEqual(["10.0.0.1 of 2 on 7", ""]);
+  });
+
   test.each(["expired", "none"] as const)("is not one whose Lease is %s", (lease) => {
     expect(hopOf(viewOf("n4", { n1: lease }))).toBe("10.0.0.2 of 2 on 7");
   });
@@ -69,7 +79,7 @@ describe("the next node", () => {
 
 describe("the previous holders in a new record", () => {
   const next = (from: string, previous: ReturnType<typeof draining>, node: string, reason = "hand-over-asked") =>
-    nextPreviousHolders(vip("10.0.0.200", { holder: from, previous }).holder, { node, reason }, 1_000, 60_000);
+    nextPreviousHolders(vip("10.0.0.200", { holder: from, previous }).holder, { node, reason }, () => 1_000, 60_000);
 
   test("start with the last holder, and leave out the new one and those that have drained", () => {
     const previous = [...draining("n2", "n3"), { node: "n4", until: "1970-01-01T00:00:01Z" }];
@@ -82,6 +92,17 @@ describe("the previous holders in a new record", () => {
     ["a released record", "", "n2", "holder-released"],
   ])("gain nothing from %s", (_, from, node, reason) => {
     expect(next(from, draining("n3"), node, reason)).toEqual(draining("n3"));
+  });
+
+  test("each drain by their own clock, whatever the writer's says", () => {
+    const view = viewOf("n2", {}, { n1: "2026-01-01T00:00:00Z", n3: "2020-01-01T00:00:00Z" });
+    const wallMsOf = estimateWallClocks(view.peerLeases, { monotonicMs: 2_000, wallMs: Date.parse("2030-01-01") });
+    const previous = [{ node: "n3", until: "2020-01-01T00:00:30Z" }];
+    const { holder } = vip("10.0.0.200", { holder: "n1", previous });
+    expect(nextPreviousHolders(holder, { node: "n2", reason: "holder-released" }, wallMsOf, 60_000)).toEqual([
+      { node: "n1", until: "2026-01-01T00:01:02.000Z" },
+      ...previous,
+    ]);
   });
 
   test("are at most 14, so that the ring fits in the TTL", () => {
