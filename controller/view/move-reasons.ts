@@ -6,6 +6,7 @@ const REASON_TEXTS: ReadonlyMap<string, string> = new Map([
   ["holder-speaker-silent", "The previous node's speaker stopped replying"],
   ["holder-address-silent", "The previous node stopped replying for this address"],
   ["holder-lease-expired", "The previous node's speaker stopped renewing its Lease"],
+  ["holder-speaker-cut-off", "The previous node's speaker lost the API server, probably with kube-proxy's rules"],
   ["holder-node-gone", "The previous node or its Lease was deleted"],
   ["holder-released", "The previous node released the address"],
   ["holder-not-candidate", "The previous node is no longer eligible"],

@@ -103,6 +103,11 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
+  # A kubelet's Lease shows whether only the node's speaker has lost the API server, as when kube-proxy's rules are
+  # deleted. This rule is optional: without it, such a node keeps its addresses.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create]

@@ -36,6 +36,8 @@ export const MOVE_REASONS = [
   /** Failure detector: the holder replies for its other addresses, but not for this one. */
   "holder-address-silent",
   "holder-lease-expired",
+  /** The holder's speaker lost the API server while its kubelet did not, so kube-proxy's rules are probably missing. */
+  "holder-speaker-cut-off",
   /** The holder's Node object or Lease no longer exists. */
   "holder-node-gone",
   /** The previous holder cleared the holder record or released its Lease. */

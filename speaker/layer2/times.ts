@@ -86,6 +86,11 @@ export const TIMES = {
   resumeRankDelayMs: 100,
   /** The interval between probes of a holder that still replies although it has stopped renewing its Lease. */
   cutOffRetryMs: 3_000,
+  /**
+   * Used instead of `leaseRankDelayMs` to replace such a holder. Each candidate reads the kubelet's Lease, and later
+   * claims the address, only after one of its own probes, so two candidates may differ by two probe intervals.
+   */
+  cutOffRankDelayMs: 8_000,
   /** The retry delay when a peer that the record does not name replies for the address. */
   peerRetryMs: 2_000,
   /** The retry delay when a foreign host uses an address before its first announcement. Doubles up to the maximum. */

@@ -40,6 +40,7 @@ test("the alert about moves uses only existing reasons", () => {
     "holder-speaker-silent",
     "holder-address-silent",
     "holder-lease-expired",
+    "holder-speaker-cut-off",
     "hand-over-network-unavailable",
     "hand-over-uplink-lost",
     "hand-over-isolated",

@@ -10,10 +10,12 @@
  * `requestRead` fetches the record from the API server again. This file passes the reason "write-outcome" although it
  * has written nothing, because a read with that reason only refreshes this node's copy.
  */
+import { rankOf } from "../candidates/order.ts";
+import { cutOffFromMs, isKubeletRenewing } from "../peers/cut-off.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
-import { ownCandidate } from "./candidate-order.ts";
+import { ownCandidate, responsiveFilter } from "./candidate-order.ts";
 import { announceAsHolder, type ElectionContext, isDueElseWake, isRecordedHolder, scheduleWake } from "./context.ts";
 import { handlePeriodicCheckResult } from "./foreign-host-check.ts";
 import { detectedHolderFailure } from "./holder-failure.ts";
@@ -44,19 +46,21 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
     onResumeProbeResult(context, peerMacs);
     return;
   }
+  checkKubelets(context, peerMacs);
   if (task.reason === "after-idle") {
     onIdleProbeResult(context, peerMacs, foreignMacs[0]);
     return;
   }
   const holderMac = findHolderReply(context, result.replies);
   if (holderMac !== undefined) {
-    // The holder's speaker is alive and is only cut off from the API server. Do not move the address while its Node is
-    // Ready, but probe it again every `cutOffRetryMs`.
+    // The holder's speaker is alive and has only lost the API server. Do not move the address while its Node is Ready,
+    // unless its kubelet still reaches the API server. Probe it again every `cutOffRetryMs`.
     const peer = context.view.peers.get(state.record?.node ?? "");
     if (peer?.node?.ready === true) {
+      if (mayReplaceCutOffHolder(context, peer.name)) takeOverAfterProbe(context, "holder-speaker-cut-off");
       // A switch may reply to broadcasts on the holder's behalf, as EVPN fabrics and access points do. They forward
       // unicast, so confirm with a probe to the holder's MAC.
-      if (task.to === undefined) startProbe(context, task.reason, holderMac);
+      else if (task.to === undefined) startProbe(context, task.reason, holderMac);
       else retryAfter(context, TIMES.cutOffRetryMs);
       return;
     }
@@ -83,14 +87,37 @@ function findHolderReply(context: ElectionContext, replies: readonly string[]): 
   return replies.find((mac) => mac === record.mac || context.view.macOwners.get(mac) === record.node);
 }
 
+/** Asks whether the kubelet still renews on each Ready node that replied although its speaker's Lease has expired. */
+function checkKubelets({ view, effects }: ElectionContext, peerMacs: readonly string[]): void {
+  for (const mac of peerMacs) {
+    const peer = view.peers.get(view.macOwners.get(mac) ?? "");
+    if (peer?.lease === "expired" && peer.node?.ready === true)
+      effects.push({ type: "read-kubelet-lease", node: peer.name });
+  }
+}
+
 /**
- * Whether the peer with this MAC may rightly be announcing the address. One with an expired Lease on a Node that is not
- * Ready does not count. It cannot read the record and stops only when it sees another node announce, so waiting for it
- * to stop would never end.
+ * A holder whose speaker is cut off probably forwards nothing (see peers/cut-off.ts). That is not certain, so only
+ * healthy candidates replace it.
+ */
+function mayReplaceCutOffHolder(context: ElectionContext, holder: string): boolean {
+  const { view, placement, now } = context;
+  const check = view.kubeletChecks.get(holder);
+  if (!isKubeletRenewing(check, now)) return false;
+  const isResponsive = responsiveFilter(context, holder);
+  const rank = rankOf(placement, view.node, (candidate) => !candidate.demoted && isResponsive(candidate));
+  return rank >= 0 && now >= cutOffFromMs(check) + rank * TIMES.cutOffRankDelayMs;
+}
+
+/**
+ * Whether the peer with this MAC may rightly be announcing the address. One with an expired Lease does not count if its
+ * Node is not Ready or its speaker is cut off. It cannot read the record and stops only when it sees another node
+ * announce, so waiting for it to stop would never end.
  */
 function couldBeHolder(context: ElectionContext, mac: string): boolean {
   const peer = context.view.peers.get(context.view.macOwners.get(mac) ?? "");
-  return peer !== undefined && (peer.lease === "fresh" || peer.node?.ready === true);
+  if (peer === undefined || context.now >= cutOffFromMs(context.view.kubeletChecks.get(peer.name))) return false;
+  return peer.lease === "fresh" || peer.node?.ready === true;
 }
 
 /**

@@ -11,6 +11,7 @@ import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ProbeRequest } from "../frames/prober.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
+import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { MoveReason, WithdrawalReason } from "../reasons.ts";
@@ -73,6 +74,8 @@ export type Effect =
     }
   /** Gets the VirtualIP from the API server, bypassing the cache. */
   | { readonly type: "read"; readonly name: string; readonly id: number }
+  /** Gets the Lease of a peer's kubelet. The result appears in `SpeakerView.kubeletChecks`. */
+  | { readonly type: "read-kubelet-lease"; readonly node: string }
   | ({ readonly type: "probe" } & ProbeRequest)
   | {
       readonly type: "announce";
@@ -140,6 +143,8 @@ export interface SpeakerView {
   /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly peers: Peers;
+  /** Consulted only when a probe returns, so a change need not run the elections. */
+  readonly kubeletChecks: KubeletChecks;
   /**
    * By local interface, the name of its L2 segment, as published in this node's Lease. Nodes that reach each other on a
    * segment derive the same name for it.

@@ -25,6 +25,7 @@ import { DropLog } from "./drop-log.ts";
 import { EventWriter } from "./event-writer.ts";
 import { KernelReader } from "./host/kernel-reader.ts";
 import { WirelessWarning } from "./host/wireless-warning.ts";
+import { KubeletLeaseReader } from "./kubelet-lease-reader.ts";
 import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals } from "./metrics.ts";
 import { type CompareAndSet, readRecord, writeCondition, writeRecord } from "./record-api.ts";
 import { Runner } from "./runner.ts";
@@ -110,6 +111,7 @@ export class Layer2Speaker {
     this.#candidateLog = new CandidateLog(options.log);
     const { api, clock, log, podName, node } = options;
     this.#events = new EventWriter({ api, clock, log, instance: podName || node, limiter: this.#otherLimiter });
+    const kubeletLeases = new KubeletLeaseReader(api, log, (input) => this.post(input));
     this.#runner = new Runner({
       node: options.node,
       instance: options.instance,
@@ -120,6 +122,7 @@ export class Layer2Speaker {
       executors: {
         "compare-and-set": (effect) => this.#compareAndSet(this.#withPreviousHolders(effect)),
         read: (effect) => this.#readRecord(effect.name, effect.id),
+        "read-kubelet-lease": (effect) => void kubeletLeases.read(effect.node),
         condition: (effect) => this.#writeCondition(effect),
         "started-announcing": (effect, state) => this.#reportMove(effect, state),
         "stopped-announcing": (effect) => {

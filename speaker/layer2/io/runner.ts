@@ -88,6 +88,9 @@ export class Runner {
       case "read":
         executors.read(effect, state);
         break;
+      case "read-kubelet-lease":
+        executors["read-kubelet-lease"](effect, state);
+        break;
       case "condition":
         executors.condition(effect, state);
         break;

@@ -21,6 +21,7 @@ import type { Input } from "../election/types.ts";
 import type { FromWorker } from "../frames/messages.ts";
 import { withoutPath } from "../peers/broken-paths.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
+import { onKubeletLease } from "../peers/cut-off.ts";
 import { pathKey } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
 import { keepPathsWithCarrier, onVerdict } from "../peers/verdicts.ts";
@@ -93,7 +94,6 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       batch.state = { ...batch.state, synced: true };
       break;
     case "proxy":
-      if (batch.state.proxyReady === input.ready) break;
       batch.state = { ...batch.state, proxyReady: input.ready };
       break;
     case "uplink":
@@ -119,6 +119,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       break;
     case "written":
       queueInput(batch, input.name, { type: "written", epoch: input.epoch, result: input.result });
+      break;
+    case "kubelet-lease":
+      batch.state = { ...batch.state, kubeletChecks: onKubeletLease(batch.state.kubeletChecks, input, now) };
       break;
     case "lease-event":
       batch.events.push(input.event);

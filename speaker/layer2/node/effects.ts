@@ -20,6 +20,8 @@ export interface EffectSink {
    * combines the peer's name with the local interface on which the address was announced.
    */
   readonly declaredUnreachableBy: Set<string>;
+  /** The peers whose kubelet's Lease an election wants to be read. */
+  readonly kubeletsToCheck: Set<string>;
 }
 
 /**
@@ -42,6 +44,9 @@ export function routeEffect(effect: Effect, current: AddressState, placement: Pl
       return;
     case "declared-unreachable":
       sink.declaredUnreachableBy.add(pathKey(effect.by, effect.interface));
+      return;
+    case "read-kubelet-lease":
+      sink.kubeletsToCheck.add(effect.node);
       return;
     case "probe":
       effects.push({

@@ -52,6 +52,7 @@ export function initialSpeakerState(
     lastFullRelistMs: Number.NEGATIVE_INFINITY,
     canEvaluateLeases: false,
     peers: new Map(),
+    kubeletChecks: new Map(),
     macOwners: new Map(),
     connectivity: new Map(),
     segments: {},

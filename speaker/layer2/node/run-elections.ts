@@ -13,6 +13,7 @@ import { applyFramesFirst, handOverTarget, initialAddressState, stepElection } f
 import type { Effect, Input, SpeakerView } from "../election/types.ts";
 import type { TableEntry } from "../frames/messages.ts";
 import { onDeclaredUnreachable } from "../peers/broken-paths.ts";
+import { requestKubeletReads } from "../peers/cut-off.ts";
 import type { Batch } from "./batch.ts";
 import { type EffectSink, routeEffect } from "./effects.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
@@ -58,7 +59,7 @@ export function runElections(
   const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
   // `routeEffect` converts each election's effects (the actions that it requests) and collects them in `sink`.
-  const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set() };
+  const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set(), kubeletsToCheck: new Set() };
   const moving = [...state.inTransition].flatMap((name) => state.addresses.get(name) ?? []);
   const handOversInFlight = countHandOversInFlight(moving, state.node, now);
   const sharedView: SpeakerView = { ...view, handOversInFlight, unrecordedCount: countUnrecorded(moving) };
@@ -105,8 +106,10 @@ export function runElections(
   // A peer may have taken addresses over because its probes to this node went unanswered. The network path between the
   // two nodes may then work in one direction only.
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
+  const { kubeletChecks, toRead } = requestKubeletReads(state, sink.kubeletsToCheck, now);
+  for (const node of toRead) effects.push({ type: "read-kubelet-lease", node });
   const { lastId: lastProbeId, probes } = probeRegistry;
-  const updated = { ...applyChanges(state, changes), inTransition, brokenPaths, lastProbeId, probes };
+  const updated = { ...applyChanges(state, changes), inTransition, brokenPaths, kubeletChecks, lastProbeId, probes };
   const isTableStale = interfacesChanged || staleEntries.length > 0;
   return { state: isTableStale ? updateTable(updated, staleEntries, effects) : updated, effects, watchPlanStale };
 }

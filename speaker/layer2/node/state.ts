@@ -29,6 +29,7 @@ import type { Effect, ReadResult, SpeakerView, WriteResult } from "../election/t
 import type { FromWorker, TableEntry, ToWorker } from "../frames/messages.ts";
 import type { BrokenPaths } from "../peers/broken-paths.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
+import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { ScanState } from "../scan/scan.ts";
@@ -99,6 +100,8 @@ export interface SpeakerState {
   readonly canEvaluateLeases: boolean;
   /** What this node concludes about each node from its Lease and Node object, such as whether its speaker is alive. */
   readonly peers: Peers;
+  /** Whether the kubelets of peers with an expired Lease still renew theirs. */
+  readonly kubeletChecks: KubeletChecks;
   /**
    * The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a host outside the cluster.
    */
@@ -195,6 +198,8 @@ export type SpeakerInput =
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
   /** The result of reading a VirtualIP from the API server. */
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
+  /** The result of a successful "read-kubelet-lease". */
+  | { readonly type: "kubelet-lease"; readonly node: string; readonly renewTime: string }
   /** The result of writing `status.holder`. `epoch` is the counter in that field, which rises with every write. */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
   /** The progress of shutdown, as reported by the code that renews this node's own Lease. */

@@ -12,6 +12,7 @@ import { isReadyForShutdown } from "../election/hand-over.ts";
 import { isIdleStandby } from "../election/step.ts";
 import type { SpeakerView } from "../election/types.ts";
 import { refreshBrokenPaths } from "../peers/broken-paths.ts";
+import { keepExpiredPeers } from "../peers/cut-off.ts";
 import { buildMacOwners, evaluatePeers, mayPeersHaveChanged } from "../peers/peers.ts";
 import { evaluateVerdicts } from "../peers/verdicts.ts";
 import { applyInputs } from "./apply-inputs.ts";
@@ -137,7 +138,8 @@ function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: numbe
   const macsUnchanged = state.peerLeases.macs === before.peerLeases.macs && state.interfaces === before.interfaces;
   const macOwners = macsUnchanged ? state.macOwners : buildMacOwners(state.peerLeases, state.interfaces, now);
   const stalledMs = now - state.nextStepMs > STALL_THRESHOLD_MS ? now : state.stalledMs;
-  return { ...state, brokenPaths, verdicts, canEvaluateLeases, peers, macOwners, stalledMs };
+  const kubeletChecks = keepExpiredPeers(state.kubeletChecks, peers);
+  return { ...state, brokenPaths, verdicts, canEvaluateLeases, peers, kubeletChecks, macOwners, stalledMs };
 }
 
 /**

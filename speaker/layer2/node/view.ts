@@ -27,6 +27,7 @@ export function initialView(node: string, instance: string): SpeakerView {
     /** When the node's Lease was marked to tell the other nodes (peers) that this speaker is shutting down. */
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map(),
+    kubeletChecks: new Map(),
     segments: {},
     connectivity: new Map(),
     /** The node that each known MAC belongs to. */
@@ -64,6 +65,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     handingOverAll: isHandingOverAll,
     leavingPublishedMs: shutdown?.kind === "handing-over" ? shutdown.leavingPublishedMs : Number.NEGATIVE_INFINITY,
     peers: state.peers,
+    kubeletChecks: state.kubeletChecks,
     segments: state.segments,
     connectivity: state.connectivity,
     macOwners: state.macOwners,

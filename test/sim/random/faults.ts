@@ -29,6 +29,7 @@ export const FAULTS = [
   "roll-back",
   "clock-jump",
   "stalls",
+  "no-proxy-rules",
 ] as const;
 
 /** Longer than the interval between invariant checks, even with hundreds of addresses. */
@@ -37,6 +38,9 @@ const CHECK_DELAY_MS = 1;
 const ROLL_BACK_MS = 30_000;
 
 export type Fault = (typeof FAULTS)[number];
+
+/** "no-proxy-rules" is a variant of "cut-off", and takes the place of every second one. */
+const DRAWN_FAULTS = FAULTS.filter((fault) => fault !== "no-proxy-rules");
 
 export interface FaultSchedule {
   /** Printed in the report of a failing seed. */
@@ -53,11 +57,12 @@ export function planFaults(cluster: Cluster, forMs: number, count: number): Faul
   let endsMs = 0;
   let canBeHealed = true;
   for (let index = 0; index < count; index++) {
-    const fault = pick(cluster, FAULTS);
-    if (fault === "roll-back") canBeHealed = false;
+    const drawn = pick(cluster, DRAWN_FAULTS);
+    if (drawn === "roll-back") canBeHealed = false;
     const node = pick(cluster, cluster.activeNodes);
     const atMs = Math.round(cluster.random() * forMs);
     const lengthMs = Math.round(durationMs(cluster));
+    const fault = drawn === "cut-off" && lengthMs % 2 === 1 ? "no-proxy-rules" : drawn;
     endsMs = Math.max(endsMs, atMs + lengthMs);
     planned.push(`${Math.round(cluster.timeline.now) + atMs} ms: ${fault} of ${node} for ${lengthMs} ms`);
     cluster.timeline.after(atMs, () => injectFault(cluster, fault, node, lengthMs));
@@ -189,6 +194,10 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
   },
   "cut-off": (cluster, node) => {
     cluster.setApiReachable(node, false);
+    return () => cluster.setApiReachable(node, true);
+  },
+  "no-proxy-rules": (cluster, node) => {
+    cluster.deleteProxyRules(node);
     return () => cluster.setApiReachable(node, true);
   },
   "api-down": (cluster) => {

@@ -62,6 +62,13 @@ export class SimApi {
   readonly cutOff = new Set<string>();
   /** Nodes that are paused or off. What is sent to them waits, or is lost with the connection. */
   readonly away = new Set<string>();
+  /** Nodes in `cutOff` whose kubelet still reaches the server, because only kube-proxy's rules are missing. */
+  readonly withoutProxyRules = new Set<string>();
+  /** When each node's kubelet last renewed its Lease. */
+  readonly kubeletRenewedMs = new Map<string, number>();
+  /** False with a manifest that lacks the permission. */
+  allowsKubeletLeaseReads = true;
+  kubeletLeaseReads = 0;
   up = true;
   /** The maximum extra latency of a call, half in each direction. */
   slowMs = 0;
@@ -104,6 +111,16 @@ export class SimApi {
 
   reaches(node: string): boolean {
     return this.up && !this.cutOff.has(node) && !this.away.has(node);
+  }
+
+  kubeletReaches(node: string): boolean {
+    return this.reaches(node) || (this.up && this.withoutProxyRules.has(node) && !this.away.has(node));
+  }
+
+  /** Returns the Lease's renewTime, or undefined if the read is forbidden. */
+  readKubeletLease(node: string): string | undefined {
+    this.kubeletLeaseReads += 1;
+    return this.allowsKubeletLeaseReads ? String(this.kubeletRenewedMs.get(node)) : undefined;
   }
 
   /**

@@ -53,6 +53,8 @@ export interface Move {
 /** The node controller marks a Node NotReady after this long without contact from its kubelet. */
 const NOT_READY_MS = 40_000;
 
+const KUBELET_RENEWAL_MS = 10_000;
+
 /** The maximum watch lag of a healthy API server. */
 const WATCH_LAG_MS = 50;
 
@@ -246,9 +248,16 @@ export class Cluster {
   }
 
   setApiReachable(node: string, reached: boolean): void {
+    this.api.withoutProxyRules.delete(node);
     if (reached) this.api.cutOff.delete(node);
     else this.api.cutOff.add(node);
     this.#reconnect();
+  }
+
+  /** The node's speaker loses the API server, but its kubelet does not. `setApiReachable` ends that. */
+  deleteProxyRules(node: string): void {
+    this.setApiReachable(node, false);
+    this.api.withoutProxyRules.add(node);
   }
 
   setApiUp(up: boolean): void {
@@ -262,6 +271,7 @@ export class Cluster {
     for (const node of this.activeNodes) {
       for (const network of this.networks.values()) if (network.unplugged.has(node)) this.plug(node, network);
       this.api.cutOff.delete(node);
+      this.api.withoutProxyRules.delete(node);
       this.resume(node);
       for (const process of this.processes.get(node) ?? []) process.thaw();
       if (!this.isUp(node)) this.start(node);
@@ -301,12 +311,19 @@ export class Cluster {
     this.timeline.after(0, () => this.api.settleConnections());
   }
 
+  #runKubelet(node: string): void {
+    const { now } = this.timeline;
+    this.#lastSeen.set(node, now);
+    const renewedMs = this.api.kubeletRenewedMs.get(node) ?? Number.NEGATIVE_INFINITY;
+    if (now >= renewedMs + KUBELET_RENEWAL_MS) this.api.kubeletRenewedMs.set(node, now);
+  }
+
   /**
    * Models the kubelet and the node controller: a node that cannot reach the API server becomes NotReady after a while.
    */
   #nodeController(): void {
     for (const node of this.names) {
-      if (this.api.reaches(node)) this.#lastSeen.set(node, this.timeline.now);
+      if (this.api.kubeletReaches(node)) this.#runKubelet(node);
       if (!this.api.up) this.#lastSeen.set(node, this.timeline.now);
       const ready = this.timeline.now - (this.#lastSeen.get(node) ?? 0) < NOT_READY_MS;
       if (ready !== this.api.nodes.get(node)?.ready) this.api.putNode(node, nodeObject({ ready }));

@@ -254,6 +254,16 @@ export class SimProcess {
         );
         break;
       }
+      case "read-kubelet-lease":
+        api.call(
+          node,
+          () => api.readKubeletLease(effect.node),
+          (renewTime) => {
+            if (renewTime !== undefined)
+              this.runOrDefer(() => this.post({ type: "kubelet-lease", node: effect.node, renewTime }));
+          },
+        );
+        break;
       case "condition":
         postCondition(api, node, effect);
         break;

@@ -60,6 +60,7 @@ export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
     handingOverAll: false,
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map([..."bc"].map((name) => [name, neighbour(name)])),
+    kubeletChecks: new Map(),
     segments: {},
     connectivity: new Map(),
     verdicts: new Map(),

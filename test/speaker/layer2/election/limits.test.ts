@@ -30,7 +30,7 @@ describe("a peer without API access still replies for an address that it lost", 
     [
       "its Node is Ready, so it may recover",
       { lease: "expired", node: nodeObject() },
-      "silent, reads (write-outcome) | ",
+      "silent, reads (write-outcome) | read-kubelet-lease",
     ],
     ["its Lease is fresh", { lease: "fresh", node: nodeObject({ ready: false }) }, "silent, reads (write-outcome) | "],
     [

@@ -91,7 +91,7 @@ describe("probe results", () => {
       holder("b", 3),
       dead,
       [MAC_B],
-      "silent, probe (holder-lease-expired) | probe",
+      "silent, probe (holder-lease-expired) | read-kubelet-lease, probe",
     ],
     [
       "expired Lease, the holder replies, Node not Ready",
@@ -115,7 +115,11 @@ describe("probe results", () => {
   });
 
   test.each([
-    ["nothing moves if the holder also replies to a unicast probe", [MAC_B], "silent, wait (holder-lease-expired) | "],
+    [
+      "nothing moves if the holder also replies to a unicast probe",
+      [MAC_B],
+      "silent, wait (holder-lease-expired) | read-kubelet-lease",
+    ],
     [
       "takes over if it does not, since another host replied in its name",
       [],
@@ -124,7 +128,10 @@ describe("probe results", () => {
   ] as const)("expired Lease and a reply to the broadcast probe: %s", (_name, answers, outcome) => {
     const start = runSteps(vip(holder("b", 3)), dead);
     const again = next(start, { ...dead, input: probeResult(start, [MAC_B]) });
-    expect(again.effects).toMatchObject([{ type: "probe", to: MAC_B }]);
+    expect(again.effects).toMatchObject([
+      { type: "read-kubelet-lease", node: "b" },
+      { type: "probe", to: MAC_B },
+    ]);
     expect(summarise(next(again, { ...dead, input: probeResult(again, answers) }))).toBe(outcome);
   });
 
