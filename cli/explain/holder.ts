@@ -5,6 +5,7 @@
  */
 
 import { announcementMode, bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
+import { listSilentOnReadyNodes, silentSpeakerMessage } from "../../controller/view/status.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
@@ -69,7 +70,9 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   }
   const speaker = listNodesWithSpeakers(snapshot).find(({ name }) => name === holder.node)?.speaker;
   if (speaker === undefined || speaker.expired) {
-    const remedy = `The speaker on ${holder.node} is not renewing its Lease. Check its pod: kubectl -n ${snapshot.namespace} get pods -o wide`;
+    const remedy =
+      describeSilentSpeaker(snapshot, holder.node) ??
+      `The speaker on ${holder.node} is not renewing its Lease. Check its pod: kubectl -n ${snapshot.namespace} get pods -o wide`;
     return { ...link, state: "broken", lines: [remedy, ...lines] };
   }
   if (snapshot.speakers.some(({ node, nodeInfo }) => node === holder.node && !nodeInfo.proxyReady)) {
@@ -78,6 +81,11 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
     return { ...link, state: "open", lines: [remedy, ...lines], wayOut: remedy };
   }
   return { ...link, state: "ok", lines };
+}
+
+/** The likely cause, if the node is Ready but its speaker has stopped renewing its Lease. */
+export function describeSilentSpeaker(snapshot: Snapshot, node: string): string | undefined {
+  return listSilentOnReadyNodes(snapshot).includes(node) ? silentSpeakerMessage(snapshot, [node]) : undefined;
 }
 
 /** `status.holder` has an empty node name if no node holds the address, and may name one that has withdrawn it. */
@@ -143,9 +151,9 @@ export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: s
     return `cannot move ${vip.address} to node "${node}": the node is drained. First run: kubectl berth undrain ${node}`;
   if (target !== undefined) return undefined;
   const exclusion = excluded.find((exclusion) => exclusion.node === node);
-  if (exclusion !== undefined)
-    return `cannot move ${vip.address} to node "${node}": ${exclusionText(exclusion.reason)}`;
-  return unknownNodeMessage(snapshot, node);
+  if (exclusion === undefined) return unknownNodeMessage(snapshot, node);
+  const cause = exclusion.reason === "speaker-lease-expired" ? describeSilentSpeaker(snapshot, node) : undefined;
+  return `cannot move ${vip.address} to node "${node}": ${cause ?? exclusionText(exclusion.reason)}`;
 }
 
 /** Returns an error message if the cluster has no such node, otherwise undefined. */

@@ -12,7 +12,8 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
 import { MOVE_TO_ANNOTATION, parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { listItems, readLeaseView } from "./cluster.ts";
+import { describeSilentSpeaker } from "../explain/holder.ts";
+import { listItems, readCluster, readLeaseView } from "./cluster.ts";
 import { withProgress } from "./progress.ts";
 import type { Session } from "./session.ts";
 
@@ -51,7 +52,10 @@ export async function moveTo(session: WriteSession, { meta, address, holder }: V
     );
     if (await hasMoved()) return;
     const cause = isInterrupted ? "interrupted" : `timed out after ${WAIT_TIMEOUT_MS / 1_000} s`;
-    const message = `the move of ${address} to node "${node}" was cancelled: ${cause}. To see which nodes are eligible, run: kubectl berth explain ${address}`;
+    // Only the holder acts on the request.
+    const holderProblem = isInterrupted ? undefined : describeSilentSpeaker(await readCluster(api), holder?.node ?? "");
+    const remedy = holderProblem ?? `To see which nodes are eligible, run: kubectl berth explain ${address}`;
+    const message = `the move of ${address} to node "${node}" was cancelled: ${cause}. ${remedy}`;
     throw new BerthError("api-timeout", message);
   } catch (thrown) {
     await cancelMove(api, meta.name, request);

@@ -32,7 +32,12 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ALLOCATE_ONLY, hasBgpReplacement } from "../explain/bgp.ts";
-import { hasHandOverTarget, ineligibilityMessage, unknownNodeMessage } from "../explain/holder.ts";
+import {
+  describeSilentSpeaker,
+  hasHandOverTarget,
+  ineligibilityMessage,
+  unknownNodeMessage,
+} from "../explain/holder.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { vipsOfSubject } from "../subject.ts";
 import { readCluster, readSlices } from "./cluster.ts";
@@ -81,12 +86,14 @@ export async function drainNode(session: WriteSession, node: string, printLine: 
     printLine(`The drain does not affect IPPool "${pool}": ${ALLOCATE_ONLY}`);
   if (session.dryRun !== "none") return previewDrain(session, node, printLine);
   if (await waitUntilDrained(session, node, namespace)) return printLine(`node/${node} drained`);
-  const { movable: overdue, immovable } = await classifyAnnounced(session.api, await readCluster(session.api), node);
+  const after = await readCluster(session.api);
+  const { movable: overdue, immovable } = await classifyAnnounced(session.api, after, node);
   if (overdue.length + immovable.length === 0) return printLine(`node/${node} drained`);
   if (immovable.length > 0)
     printLine(`node/${node} still announces ${immovable.join(", ")}: no other node is eligible`);
   if (overdue.length === 0) return;
-  const message = `timed out waiting for node "${node}" to hand over ${overdue.join(", ")}, although another node is eligible. The node stays drained. Check its speaker logs`;
+  const remedy = describeSilentSpeaker(after, node) ?? "Check its speaker logs";
+  const message = `timed out waiting for node "${node}" to hand over ${overdue.join(", ")}, although another node is eligible. The node stays drained. ${remedy}`;
   throw new BerthError("api-timeout", message);
 }
 

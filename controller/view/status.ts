@@ -170,7 +170,10 @@ function mayManageClassLess(services: readonly Service[]): boolean {
 }
 
 function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: boolean): readonly string[] {
-  const nodesWithoutSpeaker = nodes.filter((node) => node.speaker !== "runs").map(({ name }) => name);
+  const silent = new Set(listSilentOnReadyNodes(view));
+  const nodesWithoutSpeaker = nodes
+    .filter(({ name, speaker }) => speaker !== "runs" && !silent.has(name))
+    .map(({ name }) => name);
   const speakers =
     nodesWithoutSpeaker.length === 0
       ? []
@@ -181,6 +184,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
     ...(hasActiveController(view) ? [] : [noControllerMessage(view)]),
     ...speakers,
+    ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])]),
     // After a pool is edited or deleted, an assigned address may no longer be in it. That is reported here only if the
     // VirtualIP also has a problem condition. If the address still works, only `kubectl berth doctor` reports it.
     ...outsidePoolProblems(
@@ -200,6 +204,24 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
         ),
       ),
   ];
+}
+
+/** The Ready nodes whose speaker has neither renewed nor released its Lease. */
+export function listSilentOnReadyNodes(view: ClusterView): readonly string[] {
+  const isExpired = createLeaseExpiryCheck(view);
+  const expired = view.speakers.filter(({ instance, renewTime }) => instance !== "" && isExpired(renewTime));
+  const names = new Set(expired.map(({ node }) => node));
+  return view.nodes.filter(({ meta, ready }) => ready && names.has(meta.name)).map(({ meta }) => meta.name);
+}
+
+/** For nodes from `listSilentOnReadyNodes`. A speaker reaches the API server through kube-proxy's rules. */
+export function silentSpeakerMessage({ namespace }: ClusterView, nodes: readonly string[]): string {
+  const names = joinWithLimit(nodes, MAX_NODES_PER_MESSAGE);
+  const problem =
+    nodes.length === 1
+      ? `The speaker on ${names} is not renewing its Lease`
+      : `The speakers on ${names} are not renewing their Leases`;
+  return `${problem}. If the node is up and the pod is running (kubectl -n ${namespace} get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node`;
 }
 
 export function outsidePoolProblems(view: ClusterView, vips: ClusterView["vips"]): readonly string[] {

@@ -48,6 +48,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   diagnosis: 190,
   examples: 75,
   failover: 125,
+  "firewall-reload": 120,
   /**
    * Excludes the minutes needed to build Helm and the image of an earlier Berth release, if this machine has not built
    * them yet.

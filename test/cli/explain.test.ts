@@ -112,6 +112,21 @@ describe("explain for a Service", () => {
       "The speaker on n1 is not renewing its Lease",
     ],
     [
+      "names kube-proxy's rules if that speaker's Node is Ready",
+      { leases: [speaker("n1", 300_000), speaker("n2"), controller()] },
+      ["10.0.0.10"],
+      "kube-proxy's rules are probably missing",
+    ],
+    [
+      "does not if that Node is not Ready",
+      {
+        leases: [speaker("n1", 300_000), speaker("n2"), controller()],
+        nodes: [{ metadata: { name: "n1" } }, node("n2")],
+      },
+      ["10.0.0.10"],
+      "is not renewing its Lease. Check its pod",
+    ],
+    [
       "reports a Service of another type",
       { services: [service("web", { spec: { type: "NodePort" } })] },
       ["Service"],

@@ -81,7 +81,7 @@ test("doctor does not count expired Leases, and names only the first nodes witho
   const expired = (name: string) => (NAMES.indexOf(name) < 32 ? undefined : speaker(name, 120_000));
   const { messages, problems, warnings } = await doctor(largeCluster(NAMES.length, expired));
   expect(warnings).toEqual([]);
-  expect(problems).toEqual([expect.stringMatching(/^No speaker is running on n33, .*n40 and 960 more\. Check/)]);
+  expect(problems).toEqual([expect.stringMatching(/^The speakers on n33, .*n40 and 960 more are not renewing/)]);
   expect(messages).toContainEqual(expect.stringMatching(/^Nodes n33, .* and 960 more were not checked/));
 });
 

@@ -53,9 +53,10 @@ test("status: lists problems first, each with a remedy", async () => {
   };
   const { snapshot } = await loadSubject(lists, "web");
   const text = renderStatus(buildStatus(snapshot), true, NOW_MS, unpainted);
-  expect(text.split("\n").slice(0, 5)).toEqual([
+  expect(text.split("\n").slice(0, 6)).toEqual([
     "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
-    "✗ No speaker is running on n2, n3. Check: kubectl -n berth-system get pods -o wide",
+    "✗ No speaker is running on n3. Check: kubectl -n berth-system get pods -o wide",
+    "✗ The speaker on n2 is not renewing its Lease. If the node is up and the pod is running (kubectl -n berth-system get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node",
     "✗ svc/web in default: full",
     "✗ svc/new in default: not yet processed by the controller. It has no loadBalancerClass, so this is expected if the controller runs with BERTH_CLASS_LESS=false",
     "",

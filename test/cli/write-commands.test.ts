@@ -228,3 +228,21 @@ test("renumber accepts a deleted pool whose addresses are still in use", async (
   await renumberPool(session, "lan", tell);
   expect(told).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
 });
+
+describe("a Ready node whose speaker is not renewing its Lease", () => {
+  const CAUSE = /The speaker on n1 is not renewing its Lease.*kube-proxy's rules/;
+  const leases = [speaker("n1", 20_000), speaker("n2")];
+
+  test("drain names the likely cause", async () => {
+    const { session, tell } = scene({ leases, nodes: [drained("n1"), node("n2")] });
+    await expect(drainNode(session, "n1", tell)).rejects.toThrow(CAUSE);
+  });
+
+  test.each([
+    ["from", "n1", "n2"],
+    ["to", "n2", "n1"],
+  ])("a move %s it names the likely cause", async (_, holder, target) => {
+    const { session, tell } = scene({ leases, virtualips: [vip("10.0.0.10", "web", { holder })] });
+    await expect(moveAddresses(session, "web", target, tell)).rejects.toThrow(CAUSE);
+  });
+});
