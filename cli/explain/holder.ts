@@ -5,11 +5,11 @@
  */
 
 import { announcementMode, bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
-import { listSilentOnReadyNodes, silentSpeakerMessage } from "../../controller/view/status.ts";
+import { agentNotReadyMessage, listSilentOnReadyNodes, silentSpeakerMessage } from "../../controller/view/status.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
-import { isDrained } from "../../lib/model/node.ts";
+import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
@@ -75,12 +75,17 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
       `The speaker on ${holder.node} is not renewing its Lease. Check its pod: kubectl -n ${snapshot.namespace} get pods -o wide`;
     return { ...link, state: "broken", lines: [remedy, ...lines] };
   }
-  if (snapshot.speakers.some(({ node, nodeInfo }) => node === holder.node && !nodeInfo.proxyReady)) {
-    // Only a warning: the rules that kube-proxy has already written may still carry the traffic.
-    const remedy = `Node ${holder.node}: ${KUBE_PROXY_NOT_READY}`;
-    return { ...link, state: "open", lines: [remedy, ...lines], wayOut: remedy };
-  }
+  // Only a warning: the rules that were already written may still carry the traffic.
+  const warning = describeStaleRules(snapshot, holder.node);
+  if (warning !== undefined) return { ...link, state: "open", lines: [warning, ...lines], wayOut: warning };
   return { ...link, state: "ok", lines };
+}
+
+/** Why the node's forwarding rules are not being updated, if they are not. */
+function describeStaleRules({ nodes, speakers }: Snapshot, name: string): string | undefined {
+  if (nodes.some((node) => node.meta.name === name && isAgentNotReady(node))) return agentNotReadyMessage([name]);
+  const isProxyDown = speakers.some((lease) => lease.node === name && !lease.nodeInfo.proxyReady);
+  return isProxyDown ? `Node ${name}: ${KUBE_PROXY_NOT_READY}` : undefined;
 }
 
 /** The likely cause, if the node is Ready but its speaker has stopped renewing its Lease. */

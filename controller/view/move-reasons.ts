@@ -19,6 +19,7 @@ const REASON_TEXTS: ReadonlyMap<string, string> = new Map([
   ["hand-over-drained", "A user drained the previous node"],
   ["hand-over-asked", "A user requested the move"],
   ["hand-over-network-unavailable", "The previous node lost its pod network"],
+  ["hand-over-agent-not-ready", "The previous node's Cilium agent is not ready"],
   ["hand-over-uplink-lost", "The previous node lost its gateway"],
   ["hand-over-isolated", "The previous node lost contact with all other hosts"],
   ["taken-back", "The node reclaimed its address"],

@@ -7,7 +7,14 @@ import type { Family } from "../../lib/address/ip.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
-import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
+import {
+  AGENT_NOT_READY_TAINT,
+  isAgentNotReady,
+  isDrained,
+  isExcluded,
+  isOutOfService,
+  type Node,
+} from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP, type VirtualIPService } from "../../lib/model/virtual-ip.ts";
@@ -170,6 +177,7 @@ function mayManageClassLess(services: readonly Service[]): boolean {
 }
 
 function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: boolean): readonly string[] {
+  const withoutAgent = view.nodes.filter(isAgentNotReady).map(({ meta }) => meta.name);
   const silent = new Set(listSilentOnReadyNodes(view));
   const nodesWithoutSpeaker = nodes
     .filter(({ name, speaker }) => speaker !== "runs" && !silent.has(name))
@@ -185,6 +193,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
     ...(hasActiveController(view) ? [] : [noControllerMessage(view)]),
     ...speakers,
     ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])]),
+    ...(withoutAgent.length === 0 ? [] : [agentNotReadyMessage(withoutAgent)]),
     // After a pool is edited or deleted, an assigned address may no longer be in it. That is reported here only if the
     // VirtualIP also has a problem condition. If the address still works, only `kubectl berth doctor` reports it.
     ...outsidePoolProblems(
@@ -222,6 +231,10 @@ export function silentSpeakerMessage({ namespace }: ClusterView, nodes: readonly
       ? `The speaker on ${names} is not renewing its Lease`
       : `The speakers on ${names} are not renewing their Leases`;
   return `${problem}. If the node is up and the pod is running (kubectl -n ${namespace} get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node`;
+}
+
+export function agentNotReadyMessage(nodes: readonly string[]): string {
+  return `Cilium's agent is not ready on ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)} (taint ${AGENT_NOT_READY_TAINT}), so new addresses and pods do not work there. Check: kubectl get pods -A -l k8s-app=cilium -o wide`;
 }
 
 export function outsidePoolProblems(view: ClusterView, vips: ClusterView["vips"]): readonly string[] {
@@ -275,6 +288,7 @@ function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly Node
 function nodeNotes(node: Node): readonly string[] {
   return [
     ...(node.ready ? [] : ["not Ready"]),
+    ...(isAgentNotReady(node) ? ["Cilium's agent is not ready"] : []),
     ...(isExcluded(node) ? ["excluded by label: announces only if no other node can"] : []),
     /** "Drained" refers to the annotation set by `kubectl berth drain`, not to `kubectl drain`. */
     ...(isDrained(node) ? ["drained: announces only if no other node can (undo with kubectl berth undrain)"] : []),

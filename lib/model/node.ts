@@ -6,6 +6,8 @@ import type { Labels, ObjectMeta } from "./meta.ts";
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 /** Set by an administrator on a node that is shut down and will not come back by itself (KEP-2268). */
 export const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
+/** Set by Cilium's operator while the node's agent is not ready. The node's forwarding rules are then not updated. */
+export const AGENT_NOT_READY_TAINT = "node.cilium.io/agent-not-ready";
 
 /**
  * Moves load balancer addresses off the node. While the annotation is present, with any value, the node is the last
@@ -65,6 +67,10 @@ export function isDrained({ meta }: Node): boolean {
 
 export function isOutOfService(node: Node): boolean {
   return node.taints.some((taint) => taint.key === OUT_OF_SERVICE_TAINT);
+}
+
+export function isAgentNotReady(node: Node): boolean {
+  return node.taints.some((taint) => taint.key === AGENT_NOT_READY_TAINT);
 }
 
 /** A compact view of a Node, for code that caches thousands of Nodes and needs little more than their addresses. */

@@ -35,6 +35,7 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   admission: 60,
   "admission-pods": 20,
+  "agent-not-ready": 160,
   announcing: 60,
   "bgp-bfd": 80,
   "bgp-changes": 150,

@@ -7,7 +7,15 @@ import { selectorLabelKeys } from "../../lib/model/selector.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints } from "../eligibility/endpoints.ts";
-import { type AddressPlan, createAddressPlanner, mergePlans, type OwnNode, type RoutePlan, rankOf } from "./routes.ts";
+import {
+  type AddressPlan,
+  createAddressPlanner,
+  mergePlans,
+  type OwnNode,
+  type RoutePlan,
+  rankForAnnounced,
+  rankOf,
+} from "./routes.ts";
 
 export class RoutePlanner {
   /** By name. Only those with a `bgp` block. */
@@ -75,7 +83,8 @@ export class RoutePlanner {
     this.#last = { node, peers };
     const planAddress = createAddressPlanner(node, peers, endpoints);
     for (const name of this.#stale) {
-      const plan = planAddress(this.#vips.get(name) as VirtualIP);
+      const isAnnounced = (this.#addressPlans.get(name)?.routes.length ?? 0) > 0;
+      const plan = planAddress(this.#vips.get(name) as VirtualIP, isAnnounced);
       if (plan.dependsOnOtherNodes) this.#dependent.add(name);
       else this.#dependent.delete(name);
       if (JSON.stringify(plan) === JSON.stringify(this.#addressPlans.get(name))) continue;
@@ -95,6 +104,7 @@ export class RoutePlanner {
     const fingerprint = (node: OwnNode, peers: readonly BGPPeer[]) =>
       JSON.stringify([
         rankOf(node),
+        rankForAnnounced(node),
         [...this.#selectedLabels].map((key) => node.info?.labels[key]),
         peers.map(({ meta, asn }) => [meta.name, asn]),
       ]);

@@ -21,6 +21,8 @@ export interface OwnNode {
   readonly strictExcludeLabel: boolean;
   /** Whether kube-proxy has been ready at some time, so that the node has forwarding rules. */
   readonly wasProxyReady: boolean;
+  /** The node's network agent has been not ready for less than `AGENT_RESTART_MS`. */
+  readonly isAgentRestarting?: boolean;
 }
 
 /** Added to the rank of a node that cannot forward traffic, which puts it behind even a drained node. */
@@ -32,8 +34,14 @@ const CANNOT_FORWARD_RANK = 3;
  */
 export function rankOf({ info, strictExcludeLabel, wasProxyReady }: OwnNode): number | undefined {
   if (nodeExclusion(info, { nodeSelector: undefined, strictExcludeLabel }) !== undefined) return undefined;
-  const canForward = wasProxyReady && info?.networkUnavailable === false;
+  const canForward = wasProxyReady && info?.networkUnavailable === false && !info.agentNotReady;
   return lastResortRank(info) + (canForward ? 0 : CANNOT_FORWARD_RANK);
+}
+
+/** The rank for the addresses that the node already announces. They keep working while its network agent restarts. */
+export function rankForAnnounced(node: OwnNode): number | undefined {
+  const { info, isAgentRestarting } = node;
+  return rankOf(info && isAgentRestarting ? { ...node, info: { ...info, agentNotReady: false } } : node);
 }
 
 /** What this node announces on behalf of one address. */
@@ -60,11 +68,12 @@ export function createAddressPlanner(
   node: OwnNode,
   peers: readonly BGPPeer[],
   endpoints: ReadonlyMap<string, ServiceEndpoints>,
-): (vip: VirtualIP) => AddressPlan {
+): (vip: VirtualIP, isAnnounced?: boolean) => AddressPlan {
   const matchesNode = (selector: LabelSelector | undefined) => matchesSelector(selector, node.info?.labels ?? {});
-  const nodeRank = rankOf(node);
+  const [newRank, announcedRank] = [rankOf(node), rankForAnnounced(node)];
   const betterPeers = new Map<number, readonly (readonly BGPPeer[])[]>();
-  return (vip) => {
+  return (vip, isAnnounced = false) => {
+    const nodeRank = isAnnounced ? announcedRank : newRank;
     const { bgp, address } = vip;
     const selectors = (bgp?.routes ?? []).flatMap(({ nodeSelector }) =>
       nodeSelector && matchesNode(nodeSelector) ? [selectorKey(nodeSelector)] : [],

@@ -3,14 +3,22 @@
  * depend on the protocol used to announce it.
  */
 import type { Labels } from "../../lib/model/meta.ts";
-import { isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
+import { isAgentNotReady, isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
 import { type LabelSelector, matchesSelector } from "../../lib/model/selector.ts";
+
+/**
+ * How long a node keeps its addresses while its network agent is not ready. The agent's rules outlive it, so a restart
+ * loses no traffic, and it can take a minute because the agent compiles its BPF programs.
+ */
+export const AGENT_RESTART_MS = 120_000;
 
 /** The parts of a Node object that affect announcing. */
 export interface NodeObjectInfo {
   readonly labels: Labels;
   readonly ready: boolean;
   readonly networkUnavailable: boolean;
+  /** The node has the taint node.cilium.io/agent-not-ready, so it would not forward traffic for a new address. */
+  readonly agentNotReady: boolean;
   /** The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
   readonly excluded: boolean;
   /** The node has the annotation berth.dev/drained, by which a user moves addresses off it. */
@@ -24,6 +32,7 @@ export function toNodeObjectInfo(node: Node): NodeObjectInfo {
     labels: node.meta.labels,
     ready: node.ready,
     networkUnavailable: node.networkUnavailable,
+    agentNotReady: isAgentNotReady(node),
     excluded: isExcluded(node),
     drained: isDrained(node),
     outOfService: isOutOfService(node),

@@ -12,6 +12,8 @@ import type { NodeExclusion } from "../eligibility/node.ts";
 const FAULT_REASONS = [
   /** The Node has the NetworkUnavailable condition. */
   "hand-over-network-unavailable",
+  /** The Node has the taint node.cilium.io/agent-not-ready. */
+  "hand-over-agent-not-ready",
   /** The optional uplink check found that the gateway has stopped replying. */
   "hand-over-uplink-lost",
   /**

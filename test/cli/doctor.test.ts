@@ -5,7 +5,7 @@ import { renderFindings } from "../../cli/doctor/render.ts";
 import { readCluster } from "../../cli/io/cluster.ts";
 import { readClusterEnvironment } from "../../cli/io/environment.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
-import type { Json } from "../../lib/model/decode.ts";
+import { fields, type Json } from "../../lib/model/decode.ts";
 import { controller, fakeApiFor, HEALTHY_CLUSTER, type Lists, node, pool, service, speaker } from "./cluster.ts";
 
 const running = (name: string, image = "", env: readonly string[] = []) => ({
@@ -105,6 +105,17 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     },
     {},
     ["Node n1: kube-proxy is not ready", "Node n2: the kernel replies to ARP or NDP for 10.0.0.10"],
+  ],
+  [
+    "reports a stopped Cilium agent",
+    {
+      nodes: [
+        { ...fields(node("n1")), spec: { taints: [{ key: "node.cilium.io/agent-not-ready", effect: "NoSchedule" }] } },
+        node("n2"),
+      ],
+    },
+    {},
+    ["Cilium's agent is not ready on n1"],
   ],
   [
     "finds no problem when Berth is not installed",

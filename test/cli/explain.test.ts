@@ -5,6 +5,7 @@ import type { Chain } from "../../cli/explain/chain.ts";
 import { ineligibilityMessage } from "../../cli/explain/holder.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { readCluster } from "../../cli/io/cluster.ts";
+import { fields } from "../../lib/model/decode.ts";
 import {
   controller,
   fakeApiFor,
@@ -163,6 +164,19 @@ describe("explain for a Service", () => {
       "a kube-proxy problem on the holder",
       { leases: [speaker("n1", 0, UNREADY), speaker("n2"), controller()] },
       "Node n1: kube-proxy is not ready",
+    ],
+    [
+      "a stopped Cilium agent on the holder",
+      {
+        nodes: [
+          {
+            ...fields(node("n1")),
+            spec: { taints: [{ key: "node.cilium.io/agent-not-ready", effect: "NoSchedule" }] },
+          },
+          node("n2"),
+        ],
+      },
+      "Cilium's agent is not ready on n1",
     ],
     [
       "no problem when kube-proxy fails on another node",

@@ -42,6 +42,7 @@ test("the alert about moves uses only existing reasons", () => {
     "holder-lease-expired",
     "holder-speaker-cut-off",
     "hand-over-network-unavailable",
+    "hand-over-agent-not-ready",
     "hand-over-uplink-lost",
     "hand-over-isolated",
   ]);

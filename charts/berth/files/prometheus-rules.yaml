@@ -94,7 +94,7 @@ spec:
       rules:
         - alert: BerthFailover
           expr: >-
-            sum by (reason) (increase(berth_speaker_moves_total{reason=~"holder-(unreachable|speaker-silent|speaker-cut-off|address-silent|lease-expired)|hand-over-(network-unavailable|uplink-lost|isolated)"}[1h])) > 0
+            sum by (reason) (increase(berth_speaker_moves_total{reason=~"holder-(unreachable|speaker-silent|speaker-cut-off|address-silent|lease-expired)|hand-over-(network-unavailable|agent-not-ready|uplink-lost|isolated)"}[1h])) > 0
           labels: { severity: warning }
           annotations:
             summary: Addresses failed over to another node

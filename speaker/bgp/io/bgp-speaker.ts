@@ -12,6 +12,7 @@ import { API_VERSION } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { systemScheduler } from "../../../lib/runtime/scheduler.ts";
+import { AGENT_RESTART_MS, type NodeObjectInfo } from "../../eligibility/node.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { AnnouncedAddresses } from "../announced-addresses.ts";
@@ -46,6 +47,7 @@ export class BgpSpeaker {
   readonly #planner = new RoutePlanner();
   readonly #endpoints: SettledEndpoints;
   #node: OwnNode;
+  #cancelAgentTimer = (): void => {};
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
   #engine: BgpEngine | undefined;
   /** As of the last poll. Undefined unless a BGPPeer needs them, because reading a large routing table is slow. */
@@ -144,7 +146,7 @@ export class BgpSpeaker {
         return this.#planner.markStale(event.service);
       case "node":
         if (event.name !== this.#node.name) return false;
-        this.#node = { ...this.#node, info: event.node };
+        this.#setNodeInfo(event.node);
         return true;
       case "synced":
         this.#isSynced = true;
@@ -152,6 +154,19 @@ export class BgpSpeaker {
       default:
         return false;
     }
+  }
+
+  #setNodeInfo(info: NodeObjectInfo | undefined): void {
+    const [wasNotReady, isNotReady] = [this.#node.info?.agentNotReady === true, info?.agentNotReady === true];
+    this.#node = { ...this.#node, info };
+    if (isNotReady === wasNotReady) return;
+    this.#node = { ...this.#node, isAgentRestarting: isNotReady };
+    this.#cancelAgentTimer();
+    if (!isNotReady) return;
+    this.#cancelAgentTimer = (this.#options.deps.scheduler ?? systemScheduler).after(AGENT_RESTART_MS, () => {
+      this.#node = { ...this.#node, isAgentRestarting: false };
+      this.#scheduleUpdate();
+    });
   }
 
   /** Handles a burst of changes in one update. */

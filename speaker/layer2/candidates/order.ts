@@ -259,7 +259,8 @@ export function trafficFault(
 ): FaultReason | undefined {
   // A failed gateway probe is stronger evidence than a condition written by the network plugin.
   if (uplinkLost.has(interfaceName)) return "hand-over-uplink-lost";
-  return node?.networkUnavailable === true ? "hand-over-network-unavailable" : undefined;
+  if (node?.networkUnavailable === true) return "hand-over-network-unavailable";
+  return node?.agentNotReady === true ? "hand-over-agent-not-ready" : undefined;
 }
 
 /** Why none of the node's interfaces can announce the address. */

@@ -48,7 +48,7 @@ export interface ClusterSnapshot {
 export interface UsableInterface {
   readonly interface: string;
   readonly mac: string;
-  /** Set if the Node has the NetworkUnavailable condition, or this interface's gateway has stopped replying. */
+  /** Set if the Node reports a problem with its pod network, or this interface's gateway has stopped replying. */
   readonly fault?: FaultReason | undefined;
   /** Set if the reverse path filter drops packets from clients on this interface. The address is still announced. */
   readonly reversePathDrop?: ReversePathDrop | undefined;

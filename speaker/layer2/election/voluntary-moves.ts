@@ -6,6 +6,7 @@
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
  */
+import { AGENT_RESTART_MS } from "../../eligibility/node.ts";
 import { type Candidate, type CandidateFilter, isDrainedAndReplaceable } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -105,6 +106,7 @@ function isolationFault(context: ElectionContext, own: Candidate): FaultReason |
  * move, so this fault has to last longer than the others.
  */
 function faultDelayMs(fault: FaultReason): number {
+  if (fault === "hand-over-agent-not-ready") return AGENT_RESTART_MS;
   return fault === "hand-over-network-unavailable" ? TIMES.voluntaryBackoffMs : TIMES.faultSettleMs;
 }
 

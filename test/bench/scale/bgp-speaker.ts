@@ -72,7 +72,14 @@ export class MeasuredSpeaker {
   }
 
   setNode(labels: Readonly<Record<string, string>>, drained = false): Promise<void> {
-    const flags = { ready: true, networkUnavailable: false, excluded: false, drained, outOfService: false };
+    const flags = {
+      ready: true,
+      networkUnavailable: false,
+      agentNotReady: false,
+      excluded: false,
+      drained,
+      outOfService: false,
+    };
     this.#speaker.onWatchEvent({ type: "node", name: NODE, node: { labels: { role: "worker", ...labels }, ...flags } });
     return settle();
   }

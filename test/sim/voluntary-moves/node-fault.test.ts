@@ -1,7 +1,7 @@
-/** Moves caused by a fault of the holder's node: the NetworkUnavailable condition, or a lost uplink. */
+/** Moves caused by a fault of the holder's node: the NetworkUnavailable condition, Cilium's taint, or a lost uplink. */
 import { describe, expect, test } from "@jest/globals";
 import type { Cluster } from "../world/cluster.ts";
-import { nodeObject } from "../world/objects.ts";
+import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
 import { ADDRESS, expectNoViolations, moveReasons, settledCluster } from "./fixtures.ts";
 
 describe("the holder's Node reports NetworkUnavailable", () => {
@@ -40,6 +40,33 @@ describe("the holder's Node reports NetworkUnavailable", () => {
     }
     cluster.run(60_000);
     expect(cluster.moves).toHaveLength(moves);
+    expect(cluster.invariants.longestGapMs).toBe(0);
+    expectNoViolations(cluster);
+  });
+});
+
+describe("the holder's network agent is not ready", () => {
+  test("the node gets no new address, and keeps its own through a restart of the agent", () => {
+    const { cluster, holder } = settledCluster(5);
+    cluster.api.putNode(holder, nodeObject({ agentNotReady: true }));
+    cluster.run(1_000);
+    const added = Array.from({ length: 12 }, (_, index) => serviceAddress(20 + index));
+    for (const address of added) cluster.api.putVip(virtualIP(address, 0));
+    cluster.run(110_000);
+    cluster.api.putNode(holder, nodeObject());
+    cluster.run(60_000);
+    expect(added.map((address) => cluster.holder(address))).not.toContain(holder);
+    expect(cluster.holder(ADDRESS)).toBe(holder);
+    expectNoViolations(cluster);
+  });
+
+  test("the holder hands over after two minutes", () => {
+    const { cluster, holder } = settledCluster(5);
+    const before = cluster.moves.length;
+    cluster.api.putNode(holder, nodeObject({ agentNotReady: true }));
+    cluster.run(123_000);
+    expect(cluster.holder(ADDRESS)).not.toBe(holder);
+    expect(new Set(moveReasons(cluster, before))).toEqual(new Set(["hand-over-agent-not-ready"]));
     expect(cluster.invariants.longestGapMs).toBe(0);
     expectNoViolations(cluster);
   });

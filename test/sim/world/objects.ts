@@ -42,6 +42,7 @@ export function nodeObject(changes: Partial<NodeObjectInfo> = {}): NodeObjectInf
     labels: {},
     ready: true,
     networkUnavailable: false,
+    agentNotReady: false,
     excluded: false,
     drained: false,
     outOfService: false,

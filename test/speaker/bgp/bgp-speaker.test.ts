@@ -19,6 +19,7 @@ const HEALTHY: NodeObjectInfo = {
   labels: { rack: "a" },
   ready: true,
   networkUnavailable: false,
+  agentNotReady: false,
   excluded: false,
   drained: false,
   outOfService: false,
@@ -130,6 +131,8 @@ const ROUTE_CASES: readonly RouteCase[] = [
   { when: "strictly excluded, even if alone", announces: false, node: { excluded: true }, ranks: {}, isStrict: true },
   { when: "kube-proxy has not started", announces: false, isProxyReady: false },
   { when: "the pod network is unavailable", announces: false, node: { networkUnavailable: true } },
+  { when: "the network agent is not ready", announces: false, node: { agentNotReady: true } },
+  { when: "no node's network agent is ready", announces: true, node: { agentNotReady: true }, ranks: { n2: 3 } },
   { when: "Local, with a pod here", announces: true, policy: "Local", ready: ["n1", "n2"] },
   { when: "Local, without a pod here", announces: false, policy: "Local" },
   {
@@ -156,6 +159,27 @@ describe("routes", () => {
     await harness.start([peer("tor", {}, row.ranks ?? { n2: 0 })], row.node, row.isProxyReady);
     await harness.serve(row.policy ?? "Cluster", row.ready ?? ["n2"], row.terminating);
     expect(harness.sessions).toEqual([row.announces ? `tor 10.0.0.1 ${ADDRESS}` : "tor 10.0.0.1"]);
+  });
+
+  test("stay while the network agent restarts, and leave once it has been not ready for two minutes", async () => {
+    const harness = new Harness();
+    await harness.start([peer("tor", {}, { n2: 0 })]);
+    const sessionsAfter = async (agentNotReady: boolean, forMs: number) => {
+      harness.speaker.onWatchEvent({ type: "node", name: "n1", node: { ...HEALTHY, agentNotReady } });
+      await nextUpdate();
+      await harness.time.advance(forMs);
+      await harness.serve("Cluster", ["n2"]);
+      return harness.sessions;
+    };
+    const announced = [`tor 10.0.0.1 ${ADDRESS}`];
+    for (const forMs of [100_000, 119_000]) {
+      expect(await sessionsAfter(false, 0)).toEqual(announced);
+      expect(await sessionsAfter(true, forMs)).toEqual(announced);
+    }
+    await harness.time.advance(1_000);
+    await nextUpdate();
+    expect(harness.sessions).toEqual(["tor 10.0.0.1"]);
+    expect(await sessionsAfter(false, 0)).toEqual(announced);
   });
 
   test("go only to the pool's peers, and leave with the Service or the bgp block", async () => {

@@ -49,7 +49,13 @@ test.each([1, 2, 3])("after any changes, the plan equals that of a new planner (
     },
     () => {
       const labels = Object.fromEntries(some(["rack", "edge", "other"]).map((key) => [key, pick(["a", "b"])]));
-      const flags = { ready: true, networkUnavailable: false, excluded: false, outOfService: false };
+      const flags = {
+        ready: true,
+        networkUnavailable: false,
+        agentNotReady: false,
+        excluded: false,
+        outOfService: false,
+      };
       node = { ...node, info: { labels, drained: random() < 0.3, ...flags } };
     },
     () => {

@@ -23,7 +23,15 @@ interface Setup {
 function plan(routes: readonly JsonObject[], setup: Setup = {}): RoutePlan {
   const { addresses = { "10.0.0.1": "Cluster" }, ownRack = "a", drained = false, connectedNodes = [] } = setup;
   const labels = { rack: ownRack };
-  const info = { labels, ready: true, networkUnavailable: false, excluded: false, drained, outOfService: false };
+  const info = {
+    labels,
+    ready: true,
+    networkUnavailable: false,
+    agentNotReady: false,
+    excluded: false,
+    drained,
+    outOfService: false,
+  };
   const slices = (["IPv4", "IPv6"] as const).map((addressType) => ({
     service: "ns/web",
     addressType,

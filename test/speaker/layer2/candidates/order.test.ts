@@ -46,6 +46,7 @@ function node(name: string, changes: Changes = {}): ClusterNode {
     labels: {},
     ready: true,
     networkUnavailable: false,
+    agentNotReady: false,
     excluded: false,
     drained: false,
     outOfService: false,

@@ -48,7 +48,14 @@ function targetsByNode(
         announcesDespiteExcludeLabel: true,
       },
     };
-    const usual = { labels: { rack: name }, ready: true, networkUnavailable: false, excluded: false, drained: false };
+    const usual = {
+      labels: { rack: name },
+      ready: true,
+      networkUnavailable: false,
+      agentNotReady: false,
+      excluded: false,
+      drained: false,
+    };
     return { name, node: { ...usual, outOfService: false, ...cluster.objects?.[name] }, speaker };
   });
   const segmentOf = (node: string) => cluster.segments?.[node as Name];
