@@ -232,6 +232,7 @@ function startHeartbeat(
   uplinkCheck: boolean,
   log: Logger,
 ): void {
+  proxy.startWait();
   if (wasProxyReady(speaker)) proxy.assumeReady();
   if (uplinkCheck) watchUplink(speaker, log);
   setImmediate(() => heartbeat.start());

@@ -14,10 +14,10 @@ export const PROXY_TIMEOUT_MS = 1_000;
 /** The port of kube-proxy's `healthzBindAddress`, which by default listens on every address of the node. */
 export const PROXY_PORT = 10_256;
 /**
- * If the health port refuses connections for this long after this process starts, assume that the node has no
- * kube-proxy and count the node as ready. Cilium and others replace kube-proxy. The wait is long because a new node may
- * pull Berth's image well before kube-proxy's. Waiting does no harm in a cluster without kube-proxy, where all nodes
- * are demoted alike in the meantime.
+ * If the health port refuses connections for this long after `startProxyWait`, assume that the node has no kube-proxy
+ * and count the node as ready. Cilium and others replace kube-proxy. The wait is long because a new node may pull
+ * Berth's image well before kube-proxy's, and because Cilium's agent needs most of it to start forwarding. Waiting does
+ * no harm in a new cluster without kube-proxy, where all nodes are demoted alike in the meantime.
  */
 const ABSENT_AFTER_MS = 60_000;
 /**
@@ -32,7 +32,7 @@ export type ProxyCheckResult = number | "refused" | "failed";
 export interface ProxyHealth {
   /** Something is listening on the port. */
   readonly present: boolean;
-  /** When something was last listening, or when checks began if nothing ever was. */
+  /** When something was last listening, or else when the start-up wait began; Infinity before either. */
   readonly sinceMs: number;
   /** If connections are refused for this long after `sinceMs`, kube-proxy counts as not installed. */
   readonly absentAfterMs: number;
@@ -41,8 +41,16 @@ export interface ProxyHealth {
 }
 
 /** kube-proxy counts as not ready until the first result. */
-export function initialProxyHealth(now: number): ProxyHealth {
-  return { present: false, sinceMs: now, absentAfterMs: ABSENT_AFTER_MS, ready: false };
+export function initialProxyHealth(): ProxyHealth {
+  return { present: false, sinceMs: Number.POSITIVE_INFINITY, absentAfterMs: ABSENT_AFTER_MS, ready: false };
+}
+
+/**
+ * Begins the start-up wait, once this process has reached the API server. It connects through a Service, so until then
+ * a replacement for kube-proxy has not even begun to start.
+ */
+export function startProxyWait(state: ProxyHealth, now: number): ProxyHealth {
+  return { ...state, sinceMs: Math.min(state.sinceMs, now) };
 }
 
 /** "unknown" means that nothing listens on the health port, but kube-proxy may be starting or restarting. */

@@ -16,6 +16,7 @@ import {
   type ProxyHealth,
   type ProxyPresence,
   proxyPresence,
+  startProxyWait,
   stepProxyHealth,
 } from "../eligibility/proxy-health.ts";
 
@@ -36,10 +37,11 @@ const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
   /**
-   * Skips the start-up wait. During that wait, a closed health port means that kube-proxy is not ready yet. Afterwards
-   * it means that kube-proxy is not installed. Call this if the previous Berth process on this node reported kube-proxy
-   * as ready a moment ago.
+   * Begins the start-up wait. Until it ends, a closed health port means that kube-proxy is not ready yet. Afterwards it
+   * means that kube-proxy is not installed. Call this once the API server has been reached.
    */
+  startWait(): void;
+  /** Cuts that wait short. Call this if the previous speaker on this node reported kube-proxy as ready a moment ago. */
   assumeReady(): void;
   presence(): ProxyPresence;
   stop(): void;
@@ -49,7 +51,7 @@ export interface ProxyMonitor {
 export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const { clock, log, onReady, scheduler = systemScheduler } = options;
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
-  let health: ProxyHealth = initialProxyHealth(clock.monotonicMs());
+  let health: ProxyHealth = initialProxyHealth();
   let healthyHost: string | undefined;
   let stopped = false;
   let cancel = (): void => {};
@@ -80,6 +82,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   onReady(health.ready);
   void poll();
   return {
+    startWait: () => setHealth(startProxyWait(health, clock.monotonicMs())),
     assumeReady: () => setHealth(assumeProxyReady(health)),
     presence: () => proxyPresence(health, clock.monotonicMs()),
     stop: () => {

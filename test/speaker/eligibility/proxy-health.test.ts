@@ -5,6 +5,7 @@ import {
   assumeProxyReady,
   initialProxyHealth,
   type ProxyCheckResult,
+  startProxyWait,
   stepProxyHealth,
 } from "../../../speaker/eligibility/proxy-health.ts";
 import { startProxyMonitor } from "../../../speaker/host/proxy-monitor.ts";
@@ -72,7 +73,7 @@ describe("kube-proxy readiness", () => {
       false,
     ],
   ])("%s", (_name, rounds, ready) => {
-    const start = initialProxyHealth(0);
+    const start = startProxyWait(initialProxyHealth(), 0);
     expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
   });
 
@@ -89,8 +90,16 @@ describe("kube-proxy readiness", () => {
       false,
     ],
   ])("the previous speaker was ready a moment ago: %s", (_name, rounds, ready) => {
-    const start = assumeProxyReady(initialProxyHealth(0));
+    const start = assumeProxyReady(startProxyWait(initialProxyHealth(), 0));
     expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
+  });
+
+  test("is assumed absent only a minute after the speaker has reached the API server", () => {
+    const unconnected = stepProxyHealth(initialProxyHealth(), ["refused"], 300_000);
+    expect(unconnected.ready).toBe(false);
+    const waiting = startProxyWait(unconnected, 300_000);
+    expect(stepProxyHealth(waiting, ["refused"], 359_000).ready).toBe(false);
+    expect(stepProxyHealth(waiting, ["refused"], 360_000).ready).toBe(true);
   });
 
   test("checks at once and then every 5 s, and reports the first result and changes", async () => {
