@@ -87,7 +87,7 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     onStep: () => nftables?.onLayer2Step(),
     connectionDrainMs: options.keepConnections ? options.connectionDrainSeconds * 1_000 : undefined,
   });
-  const proxy = startHostMonitors(speaker, bgp, log);
+  const proxy = startHostMonitors(speaker, bgp, heartbeat, log);
   const nftables = startNftables(options, common, speaker, proxy, heartbeat);
   const watches = connectWatches(common, speaker, heartbeat, [bgp, nftables]);
   if (options.announceEvery > 0) setInterval(() => speaker.announceAgain(), options.announceEvery * 1_000);
@@ -239,7 +239,7 @@ function startHeartbeat(
 }
 
 /** Polls the kernel's settings and kube-proxy's health until the process exits. */
-function startHostMonitors(speaker: Layer2Speaker, bgp: BgpSpeaker, log: Logger): ProxyMonitor {
+function startHostMonitors(speaker: Layer2Speaker, bgp: BgpSpeaker, heartbeat: Heartbeat, log: Logger): ProxyMonitor {
   const onReady = (ready: boolean): void => {
     speaker.post({ type: "proxy", ready });
     bgp.onProxyReady(ready);
@@ -248,7 +248,8 @@ function startHostMonitors(speaker: Layer2Speaker, bgp: BgpSpeaker, log: Logger)
     speaker.readKernel();
     bgp.poll();
   }, KERNEL_POLL_MS);
-  return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady });
+  const onSeen = (isSeen: boolean): void => heartbeat.setProxySeen(isSeen);
+  return startProxyMonitor({ clock: systemClock, log, addresses: ownAddresses, onReady, onSeen });
 }
 
 /**

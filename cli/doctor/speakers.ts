@@ -4,7 +4,7 @@ import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
-import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { readProxyState, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
 import { MAX_NODES_LISTED } from "../output/text.ts";
@@ -56,13 +56,13 @@ function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
 
 /** @param bgpOnly The addresses that are not announced in layer 2. */
 function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readonly string[] {
-  const { connectivity, kernelOwnedAddresses, proxyReady, uplinkLost } = lease.nodeInfo;
+  const { connectivity, kernelOwnedAddresses, uplinkLost } = lease.nodeInfo;
   // A speaker outside layer 2 does not probe other nodes, so it cannot tell whether they still reply.
   const isolated = isInLayer2(lease) ? Object.keys(connectivity).filter((name) => !connectivity[name]) : [];
   // The node's kernel replies to ARP and NDP for these addresses even if another node announces them.
   const kernelOwned = kernelOwnedAddresses.filter((address) => !bgpOnly.has(address));
   return [
-    ...(proxyReady ? [] : [KUBE_PROXY_NOT_READY]),
+    ...(readProxyState(lease) === "not-ready" ? [KUBE_PROXY_NOT_READY] : []),
     ...(isolated.length === 0
       ? []
       : [`no traffic received on ${isolated.join(", ")} (check the cable and the switch port)`]),

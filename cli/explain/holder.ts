@@ -10,6 +10,7 @@ import { parseIp } from "../../lib/address/ip.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
+import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
@@ -84,7 +85,7 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
 /** Why the node's forwarding rules are not being updated, if they are not. */
 function describeStaleRules({ nodes, speakers }: Snapshot, name: string): string | undefined {
   if (nodes.some((node) => node.meta.name === name && isAgentNotReady(node))) return agentNotReadyMessage([name]);
-  const isProxyDown = speakers.some((lease) => lease.node === name && !lease.nodeInfo.proxyReady);
+  const isProxyDown = speakers.some((lease) => lease.node === name && readProxyState(lease) === "not-ready");
   return isProxyDown ? `Node ${name}: ${KUBE_PROXY_NOT_READY}` : undefined;
 }
 

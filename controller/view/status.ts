@@ -16,6 +16,7 @@ import {
   type Node,
 } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
+import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP, type VirtualIPService } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace, type PoolSpace } from "../allocation/allocator.ts";
@@ -279,11 +280,17 @@ function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly Node
     const { name } = node.meta;
     const lease = speakers.get(name);
     const speaker = lease === undefined ? "missing" : isExpired(lease.renewTime) ? "silent" : "runs";
-    const notes = [...nodeNotes(node), ...(lease?.nodeInfo.proxyReady === false ? ["kube-proxy is not ready"] : [])];
+    const notes = [...nodeNotes(node), ...(lease === undefined ? [] : PROXY_NOTES[readProxyState(lease)])];
     const bgpRoutes = routesByNode.get(name)?.length ?? 0;
     return { name, speaker, holds: vipsByHolder.get(name)?.length ?? 0, bgpRoutes, notes };
   });
 }
+
+const PROXY_NOTES = {
+  ready: [],
+  awaited: ["starting: waits up to a minute to see whether kube-proxy runs"],
+  "not-ready": ["kube-proxy is not ready"],
+} as const;
 
 function nodeNotes(node: Node): readonly string[] {
   return [

@@ -42,6 +42,8 @@ export const LEASE_EXPIRY_MS = 10_000;
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
 /** Whether kube-proxy is ready on the node: "true" or "false". Older speakers omit it, which means true. */
 export const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";
+/** See `SpeakerNodeInfo.proxyUnseenBy`. Older speakers omit it. */
+export const PROXY_UNSEEN_ANNOTATION = "berth.dev/proxy-unseen-by";
 /** A JSON list of the virtual IPs for which the node's kernel replies by itself. Absent means none. */
 export const KERNEL_ANSWERS_ANNOTATION = "berth.dev/kernel-answers";
 /** A JSON list of the interfaces whose gateway has stopped replying. Absent means none. */
@@ -144,6 +146,11 @@ export interface SpeakerNodeInfo {
   readonly bgpReport?: string | undefined;
   /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
   readonly nftablesReport?: string | undefined;
+  /**
+   * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through
+   * `readProxyState`, and never by speakers.
+   */
+  readonly proxyUnseenBy?: string | undefined;
   /** Whether the speaker is in the layer 2 group. It is written as a label, and read with `isInLayer2`. */
   readonly isInLayer2?: boolean | undefined;
 }
@@ -205,6 +212,12 @@ export function isRenewed(before: Renewal, after: Renewal): boolean {
   return before.instance !== after.instance || before.renewTime !== after.renewTime;
 }
 
+/** "awaited": the speaker has just started, and cannot tell yet whether kube-proxy is late or has been replaced. */
+export function readProxyState({ meta, instance, nodeInfo }: SpeakerLease): "ready" | "awaited" | "not-ready" {
+  if (nodeInfo.proxyReady) return "ready";
+  return meta.annotations[PROXY_UNSEEN_ANNOTATION] === instance ? "awaited" : "not-ready";
+}
+
 export function speakerLeaseName(node: string): string {
   return `${NAME_PREFIX}${node}`;
 }
@@ -245,8 +258,8 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
 }
 
 /**
- * The node info as annotations. An update never has to remove one: all are always present, except for the two reports,
- * which are void once the Lease names another process. Equal input gives equal text.
+ * The node info as annotations. An update never has to remove one: all are always present, except for those that
+ * are void once the Lease names another process. Equal input gives equal text.
  */
 export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<string, string>> {
   return {
@@ -261,6 +274,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [GONE_PEERS_ANNOTATION]: JSON.stringify(nodeInfo.gonePeers ?? {}),
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
     ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
+    ...(nodeInfo.proxyUnseenBy === undefined ? {} : { [PROXY_UNSEEN_ANNOTATION]: nodeInfo.proxyUnseenBy }),
   };
 }
 

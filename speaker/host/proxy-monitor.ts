@@ -27,6 +27,8 @@ export interface ProxyMonitorOptions {
   readonly addresses: () => readonly string[];
   /** Called once at the start, and then on each change. */
   readonly onReady: (ready: boolean) => void;
+  /** Called with false at the start, and with true when something first listens on the health port. */
+  readonly onSeen?: (isSeen: boolean) => void;
   readonly scheduler?: Scheduler;
   readonly checkHealth?: (host: string) => Promise<ProxyCheckResult>;
 }
@@ -53,11 +55,14 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
   let health: ProxyHealth = initialProxyHealth();
   let healthyHost: string | undefined;
+  let isSeen = false;
   let stopped = false;
   let cancel = (): void => {};
   const setHealth = (next: ProxyHealth): void => {
     const hasChanged = next.ready !== health.ready;
     health = next;
+    if (health.present && !isSeen) options.onSeen?.(true);
+    isSeen ||= health.present;
     if (!hasChanged) return;
     // `present` means that something is listening on the health port.
     log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
@@ -80,6 +85,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     cancel = scheduler.after(PROXY_POLL_MS, () => void poll());
   };
   onReady(health.ready);
+  options.onSeen?.(false);
   void poll();
   return {
     startWait: () => setHealth(startProxyWait(health, clock.monotonicMs())),

@@ -58,6 +58,8 @@ export interface Heartbeat {
   setBgpReport(report: string): void;
   /** Sets the serialised NftablesReport, which is published with the node info. */
   setNftablesReport(report: string): void;
+  /** Sets whether this process has ever found kube-proxy running, which is published with the node info. */
+  setProxySeen(isSeen: boolean): void;
   /** Sets whether the speaker is in the layer 2 group, which is published with the node info. */
   setInLayer2(isInLayer2: boolean): void;
   /**
@@ -121,6 +123,9 @@ class HeartbeatLoop implements Heartbeat {
   }
   setNftablesReport(nftablesReport: string): void {
     this.#addInfo({ nftablesReport });
+  }
+  setProxySeen(isSeen: boolean): void {
+    this.#addInfo({ proxyUnseenBy: isSeen ? "" : this.#options.instance });
   }
   setInLayer2(isInLayer2: boolean): void {
     this.#addInfo({ isInLayer2 });

@@ -107,6 +107,19 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     ["Node n1: kube-proxy is not ready", "Node n2: the kernel replies to ARP or NDP for 10.0.0.10"],
   ],
   [
+    "does not report kube-proxy while the running speaker has never seen it, as with a replacement",
+    {
+      nodes: [node("n1"), node("n2")],
+      leases: [
+        speaker("n1", 0, { "berth.dev/proxy-ready": "false", "berth.dev/proxy-unseen-by": "n1/1" }),
+        speaker("n2", 0, { "berth.dev/proxy-ready": "false", "berth.dev/proxy-unseen-by": "n2/earlier" }),
+        controller(),
+      ],
+    },
+    {},
+    ["Node n2: kube-proxy is not ready"],
+  ],
+  [
     "reports a stopped Cilium agent",
     {
       nodes: [

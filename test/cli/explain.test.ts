@@ -166,6 +166,11 @@ describe("explain for a Service", () => {
       "Node n1: kube-proxy is not ready",
     ],
     [
+      "no problem while the holder's speaker waits to see whether kube-proxy runs",
+      { leases: [speaker("n1", 0, { ...UNREADY, "berth.dev/proxy-unseen-by": "n1/1" }), speaker("n2"), controller()] },
+      "No problems found",
+    ],
+    [
       "a stopped Cilium agent on the holder",
       {
         nodes: [

@@ -167,3 +167,14 @@ describe("resolves the subject argument", () => {
     });
   });
 });
+
+test("status: tells a speaker that has never seen kube-proxy from one whose kube-proxy is failing", async () => {
+  const waiting = (name: string, unseenBy: string) =>
+    speaker(name, 0, { "berth.dev/proxy-ready": "false", "berth.dev/proxy-unseen-by": unseenBy });
+  const leases = [waiting("n1", "n1/1"), waiting("n2", ""), controller()];
+  const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, leases }, "web");
+  expect(buildStatus(snapshot).nodes.map(({ notes }) => notes)).toEqual([
+    [expect.stringMatching(/^starting/)],
+    ["kube-proxy is not ready"],
+  ]);
+});

@@ -145,6 +145,7 @@ describe("kube-proxy readiness", () => {
 
   test("checks only the address that was healthy, and the others in the same round if it fails", async () => {
     const reported: boolean[] = [];
+    const seen: boolean[] = [];
     let checked: string[] = [];
     let results: Readonly<Record<string, ProxyCheckResult>> = { "10.0.0.1": 200 };
     let runTimer = (): void => {};
@@ -153,6 +154,7 @@ describe("kube-proxy readiness", () => {
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
       onReady: (ready) => reported.push(ready),
+      onSeen: (isSeen) => seen.push(isSeen),
       scheduler: {
         after: (_delayMs, run) => {
           runTimer = run;
@@ -177,5 +179,8 @@ describe("kube-proxy readiness", () => {
     expect(reported).toEqual([false, true]);
     expect(await runRound({ "::1": 503 })).toEqual(["::1", "127.0.0.1", "10.0.0.1"]);
     expect(reported).toEqual([false, true, false]);
+    await runRound({});
+    await runRound({ "::1": 200 });
+    expect(seen).toEqual([false, true]);
   });
 });
