@@ -126,8 +126,10 @@ describe("the permission to mark pods not ready", () => {
   test.each([
     ["yes", `list configmaps/berth-mark-pods-not-ready -n ${berthNamespace}`],
     ["yes", `watch configmaps/berth-mark-pods-not-ready -n ${berthNamespace}`],
-    ["yes", "list pods --all-namespaces"],
-    ["yes", "get leases -n kube-node-lease"],
+    ["yes", "get pods --all-namespaces"],
+    ["yes", "list leases -n kube-node-lease"],
+    ["yes", "watch leases -n kube-node-lease"],
+    ["no", "list pods"],
     ["no", `list configmaps -n ${berthNamespace}`],
     ["no", "patch leases -n kube-node-lease"],
     ["no", "patch pods"],
