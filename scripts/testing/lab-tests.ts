@@ -62,6 +62,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,
   "layer2-group": 150,
+  "mark-pods": 70,
   "address-retention": 120,
   nodes: 90,
   "no-disruption": 590,
