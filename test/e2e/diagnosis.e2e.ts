@@ -157,7 +157,7 @@ test("names the ready endpoints on a dead holder, also after the speakers' repor
   await lab.pullCable("n3");
   try {
     await runUntil("explain svc/pair", /✗ Endpoints +IPv4: ready on n2, n3\s+but n3 seems dead/);
-    const text = await runUntil("status", /No speaker is running on n3/);
+    const text = await runUntil("status", /^n3 +silent/m);
     expect(text).toMatch(/Ready endpoints of diagnosis\/pair .* n3 seems dead.*turn on markPodsNotReady/);
   } finally {
     await lab.plugCable("n3");
