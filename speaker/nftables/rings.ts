@@ -65,7 +65,8 @@ export function planHops(
       });
       const nextNode = (others.find(({ node }) => node > view.node) ?? others[0])?.nodeAddress;
       if (nextNode === undefined) continue;
-      const hop = { interfaceIndex, nextNode, ringSize: others.length + Number(members.has(view.node)) };
+      const isMember = members.has(view.node);
+      const hop = { interfaceIndex, nextNode, ringSize: others.length + Number(isMember), isMember };
       hops.getOrInsertComputed(JSON.stringify(hop), () => ({ ...hop, addresses: [] })).addresses.push(address);
     }
   }

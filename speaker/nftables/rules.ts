@@ -5,6 +5,11 @@
  * An address's "ring" is its holder and its previous holders. A TCP packet that conntrack does not know is passed round
  * the ring until it reaches the node that knows it, which replies to the client directly. The packet's TTL counts the
  * remaining steps, so no loop lasts. If no node knows the packet, the last one treats it as it would without the table.
+ *
+ * A node can also have an outdated entry for a packet, because the client has reused the port of a closed connection
+ * through another holder. Conntrack then finds the packet INVALID, or matches it to the closed connection, depending on
+ * the sequence numbers. The node cannot tell it from a stray or last segment of its own connection, so it offers it to
+ * the others: the packet makes a full round, and comes back unless another node knows it.
  */
 import type { Family } from "../../lib/address/ip.ts";
 
@@ -15,6 +20,13 @@ export const LIVE_SECONDS = 600;
 const LAST_TTL = 16;
 /** A packet with a higher TTL comes from a client. The gap to LAST_TTL limits the size of a ring. */
 const MAX_RING_TTL = 32;
+/**
+ * Marks an offered packet, so that no second node restarts its round. It is stored in the TCP urgent pointer, which has
+ * no meaning without the flag URG.
+ */
+const OFFERED = 0xbe27;
+/** Conntrack keeps a closing or closed connection for at most 120 s by default, and an open one for at least 300 s. */
+const CLOSED_ENTRY_SECONDS = 120;
 
 /** Where this node passes the unknown packets for some addresses. */
 export interface Hop {
@@ -23,6 +35,8 @@ export interface Hop {
   /** The address of the next node in the ring. */
   readonly nextNode: string;
   readonly ringSize: number;
+  /** This node is in the ring, so a packet that makes a full round comes back to it. */
+  readonly isMember: boolean;
 }
 
 export interface KeepConnectionsPlan {
@@ -93,29 +107,24 @@ export function renderTable({ family, addresses, keepConnections, answerPing }: 
 }
 
 function keepConnectionsChains(syntax: Syntax, plan: KeepConnectionsPlan): readonly string[] {
-  const { ip, ttl, icmp, mtuError, loopback } = syntax;
+  const { ip, icmp, mtuError, loopback } = syntax;
   const external = setOf(plan.interfaceIndexes.map(String));
-  const passOn = ({ addresses, interfaceIndex, nextNode, ringSize }: Hop): readonly string[] => {
-    const match = `iif ${interfaceIndex} ${ip} daddr ${setOf(addresses)}`;
-    return [
-      `${match} ${ttl} > ${MAX_RING_TTL} ${ttl} set ${LAST_TTL + ringSize}`,
-      `${match} ${ttl} > ${LAST_TTL} counter dup to ${literal(nextNode)} device ${interfaceIndex} drop`,
-    ];
-  };
   return [
     // No rule jumps here. The chain reveals a kernel without `dup` before the first move does.
     ...chain("check_dup", [`dup to ${loopback} device 1`]),
-    ...chain("pass_on", plan.hops.flatMap(passOn)),
+    ...ringChains(syntax, plan.hops),
     // After the conntrack lookup (-200), and before kube-proxy.
     ...chain("unknown_packets", [
       "type filter hook prerouting priority -190;",
-      "ct status confirmed accept",
+      `ct status confirmed ct expiration > ${CLOSED_ENTRY_SECONDS}s accept`,
       `${ip} daddr != @live accept`,
       "meta pkttype != host accept",
       "tcp flags & (syn | ack) == syn accept",
-      // With tcp_loose, an unknown connection's data is NEW, so an INVALID segment is a stray one of a known connection.
-      // If it were passed on, another node would pick the connection up. Without tcp_loose, unknown data is INVALID too.
-      ...(plan.isTcpLoose ? ["ct state invalid tcp flags & (syn | fin | rst) == 0 accept"] : []),
+      `tcp flags & urg == 0 tcp urgptr ${OFFERED} goto offered`,
+      "ct status confirmed goto offer",
+      // With tcp_loose, an unknown connection's data is NEW, so this node has an entry for an INVALID segment. If that
+      // were just passed on, the last node would pick the connection up. Without tcp_loose, unknown data is INVALID too.
+      ...(plan.isTcpLoose ? ["ct state invalid tcp flags & (syn | fin | rst) == 0 goto offer"] : []),
       "meta l4proto tcp goto pass_on",
       `${icmp} type ${mtuError} goto pass_on`,
     ]),
@@ -132,6 +141,26 @@ function keepConnectionsChains(syntax: Syntax, plan: KeepConnectionsPlan): reado
       `${ip} daddr != @live accept`,
       ...(plan.interfaceIndexes.length === 0 ? [] : [`iif ${external} oif ${external} drop`]),
     ]),
+  ];
+}
+
+function ringChains({ ip, ttl }: Syntax, hops: readonly Hop[]): readonly string[] {
+  const match = ({ interfaceIndex, addresses }: Hop) => `iif ${interfaceIndex} ${ip} daddr ${setOf(addresses)}`;
+  const startRound = ({ ringSize }: Hop) => `${ttl} set ${LAST_TTL + ringSize}`;
+  const send = ({ nextNode, interfaceIndex }: Hop) =>
+    `counter dup to ${literal(nextNode)} device ${interfaceIndex} drop`;
+  const passOn = (hop: Hop): readonly string[] => [
+    `${match(hop)} ${ttl} > ${MAX_RING_TTL} ${startRound(hop)}`,
+    `${match(hop)} ${ttl} > ${LAST_TTL} ${send(hop)}`,
+  ];
+  // FIN and RST stay here, so that closing this node's own connections never depends on another node.
+  const offer = (hop: Hop): string =>
+    `${match(hop)} tcp flags & (syn | fin | rst | urg) == 0 tcp urgptr set ${OFFERED} ${startRound(hop)} ${send(hop)}`;
+  return [
+    ...chain("pass_on", hops.flatMap(passOn)),
+    ...chain("offer", hops.filter(({ isMember }) => isMember).map(offer)),
+    // Even if the nodes briefly disagree about the ring, none picks up an offered packet as a new connection.
+    ...chain("offered", ["ct status confirmed accept", "jump pass_on", "drop"]),
   ];
 }
 

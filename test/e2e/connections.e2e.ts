@@ -5,6 +5,7 @@ import { CONNECTIONS, ConnectionsFixture, ns } from "../bench/connections/fixtur
 import { SCENARIOS } from "../bench/connections/scenarios.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";
+import { HttpClient, unusedPorts } from "../speaker/nftables/http-client.ts";
 import { Berth, berthNamespace, target } from "./berth.ts";
 import { pool, service } from "./manifests.ts";
 
@@ -86,6 +87,31 @@ describe("with both settings", () => {
       expect(await SCENARIOS[name]?.(fixture)).toEqual(ALL_SURVIVE);
     },
     240_000,
+  );
+
+  test.each([
+    ["back to the first node", "n1"],
+    ["on to a third node", "n3"],
+  ])(
+    "connections from reused client ports survive a second move, %s",
+    async (_, last) => {
+      const [reused, fresh] = [unusedPorts(10), unusedPorts(10)];
+      const client = new HttpClient(lab.namespaceOf("c1"), fixture.movable);
+      try {
+        await fixture.moveTo("n1");
+        expect(await client.run("open-and-close", reused)).toEqual({ ok: 40 });
+        await fixture.moveTo("n2");
+        expect(await client.run("open", [...reused, ...fresh])).toEqual({ ok: 80 });
+        await fixture.moveTo(last);
+        expect([await client.run("request", reused), await client.run("request", fresh)]).toEqual([
+          { ok: 40 },
+          { ok: 40 },
+        ]);
+      } finally {
+        await client.end();
+      }
+    },
+    120_000,
   );
 
   test("rebalance spreads the addresses, and their connections survive", async () => {

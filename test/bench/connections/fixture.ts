@@ -29,7 +29,10 @@ export class ConnectionsFixture {
 
   async build(): Promise<void> {
     const { berth } = this;
-    const ports = [9000, DISCARD_PORT].map((port) => ({ name: `tcp-${port}`, port }));
+    const ports = [
+      { name: "http", port: 80, targetPort: 8080 },
+      ...[9000, DISCARD_PORT].map((port) => ({ name: `tcp-${port}`, port })),
+    ];
     const common = { namespace: ns, annotations: { "berth.dev/pool": ns }, spec: { ports } };
     await berth.apply(
       namespace(ns),

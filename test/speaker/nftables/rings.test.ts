@@ -25,6 +25,12 @@ describe("the next node", () => {
     expect(hopOf(viewOf(node))).toBe(`${next} of 3 on 7`);
   });
 
+  test("returns a packet only to a member of the ring", () => {
+    const served = toServedAddress(vip("10.0.0.200", { holder: "n4", previous: draining("n1") })) ?? [];
+    const hopsOn = (node: string) => planHops([served].flat(), viewOf(node), LINKS, { monotonicMs: 0, wallMs: 0 });
+    expect(["n1", "n2", "n4"].flatMap(hopsOn).map(({ isMember }) => isMember)).toEqual([true, false, true]);
+  });
+
   test("is reached by its link-local address in IPv6", () => {
     expect(hopOf(viewOf("n4"), draining("n1"), { address: "fd00::200" })).toBe("fe80::1 of 2 on 7");
   });

@@ -1,4 +1,4 @@
-/** What the rules do to packets is tested in test/e2e/connections.e2e.ts. */
+/** What the rules do to packets is tested in rules.e2e.ts and test/e2e/connections.e2e.ts. */
 import { expect, test } from "@jest/globals";
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
@@ -6,7 +6,7 @@ import { planPing, toServedAddress } from "../../../speaker/nftables/addresses.t
 import { renderTable, type TablePlan } from "../../../speaker/nftables/rules.ts";
 import { LINKS, link, vip } from "./fixtures.ts";
 
-const hop = { addresses: ["10.0.0.200"], interfaceIndex: 7, nextNode: "10.0.0.1", ringSize: 2 };
+const hop = { addresses: ["10.0.0.200"], interfaceIndex: 7, nextNode: "10.0.0.1", ringSize: 2, isMember: true };
 const keepConnections = { hops: [hop], interfaceIndexes: [7], isTcpLoose: true };
 const PLAN: TablePlan = {
   family: 4,
@@ -38,7 +38,7 @@ test("every hook looks at the expiring set before it can affect a packet", () =>
   for (const chain of hooks) expect(chain.slice(0, chain.search(/drop|goto/))).toContain("@live");
 });
 
-test("INVALID segments are passed on only without tcp_loose", () => {
+test("INVALID segments count as unknown only without tcp_loose", () => {
   expect(renderTable(PLAN)).toContain("ct state invalid");
   expect(renderTable({ ...PLAN, keepConnections: { ...keepConnections, isTcpLoose: false } })).not.toContain("invalid");
 });
