@@ -41,7 +41,8 @@ import { LeaseOwner, type LeaseOwnerOptions } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
 import { NftablesKeeper } from "./nftables/io/keeper.ts";
-import { readTcpLoose, runNft } from "./nftables/io/kernel.ts";
+import { hasNetAdmin, readTcpLoose, runNft } from "./nftables/io/kernel.ts";
+import { deleteUnusedTables } from "./nftables/io/unused-tables.ts";
 import { exitImmediately } from "./sockets/libc.ts";
 import { createWatches, type Watches } from "./watches.ts";
 
@@ -65,7 +66,8 @@ async function start(options: SpeakerFlags, log: ProgramLogger): Promise<void> {
     random: systemRandom,
     onEvent: (event) => {
       onHeartbeatEvent(event, speaker, bgp, watches);
-      nftables?.onHeartbeatEvent(event);
+      if (nftables !== undefined) nftables.onHeartbeatEvent(event);
+      else if (event.type === "acting" && hasNetAdmin()) void deleteUnusedTables(runNft, log);
     },
   });
   const bgp = createBgpSpeaker(options, instance, api, heartbeat, log);

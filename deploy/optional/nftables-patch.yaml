@@ -4,6 +4,7 @@
 #   kubectl -n berth-system patch daemonset berth-speaker --patch-file deploy/optional/nftables-patch.yaml
 #
 # Applying deploy/berth.yaml removes the capability, so patch again after each upgrade, or use it with Kustomize.
+# That leaves the variables, though. To turn the settings off, see docs/connections.md.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

@@ -40,7 +40,7 @@ export function missingAddressProblem(
 export function describeNftError(feature: NftablesFeature, error: string): string {
   if (/\bENOENT\b/.test(error)) return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker";
   if (/Operation not permitted/.test(error))
-    return "the speaker lacks the NET_ADMIN capability. Add it to the container's securityContext";
+    return "the speaker lacks the NET_ADMIN capability. Add it to the container's securityContext, or turn the setting off";
   const firstLine = error
     .trim()
     .split("\n")[0]

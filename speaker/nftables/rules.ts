@@ -82,6 +82,11 @@ export function renderCheck(family: Family): string {
   return `list chain ${SYNTAX[family].ip} ${TABLE_NAME} empty\n`;
 }
 
+/** A command that fails if the table is missing. */
+export function renderDelete(family: Family): string {
+  return `delete table ${SYNTAX[family].ip} ${TABLE_NAME}\n`;
+}
+
 /**
  * The script flushes and refills the table in one transaction. If it deleted the table instead, the hooks would be
  * missing for a moment, and one packet that slips through can break its connection. A flush keeps chains and named

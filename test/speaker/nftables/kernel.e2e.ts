@@ -19,6 +19,11 @@ test("a valid script succeeds", () => {
   expect(evaluate('kernel.runNft("add table ip berth")')).toEqual({ ok: true, value: "" });
 });
 
+test("hasNetAdmin tells whether the process has that capability", () => {
+  const without = ["setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin"];
+  expect([evaluate("kernel.hasNetAdmin()"), evaluate("kernel.hasNetAdmin()", without)]).toEqual([true, false]);
+});
+
 test.each([
   ["the kernel refuses the script", "0", "rejected", "No such file"],
   ["nft is missing", 'process.env.PATH = "/nonexistent"', "aborted", "ENOENT"],
