@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { labGroup } from "../host/cgroups.ts";
@@ -21,6 +20,11 @@ export interface ContainerRef {
  * not the API server.
  */
 export async function processesOf(recordRoot: string, ref: ContainerRef): Promise<ProcessId[]> {
+  return (await processesByContainer(recordRoot, ref)).flat();
+}
+
+/** Each container's oldest process comes first. */
+async function processesByContainer(recordRoot: string, ref: ContainerRef): Promise<ProcessId[][]> {
   const filter = [
     'labels."io.cri-containerd.kind"==container',
     `labels."io.kubernetes.pod.name"==${ref.pod}`,
@@ -42,20 +46,21 @@ export async function processesOf(recordRoot: string, ref: ContainerRef): Promis
   const ids = new Set(list.split("\n").filter(Boolean));
   return groupsBelow(join(recordRoot, labGroup, ref.node))
     .filter((group) => ids.has(basename(group)))
-    .flatMap(membersOf)
-    .flatMap((pid) => identify(pid) ?? []);
+    .map((group) => membersOf(group).flatMap((pid) => identify(pid) ?? []))
+    .map((processes) => processes.toSorted((left, right) => left.startTicks - right.startTicks));
 }
 
-async function some(recordRoot: string, ref: ContainerRef): Promise<ProcessId[]> {
-  const found = await processesOf(recordRoot, ref);
-  if (found.length === 0) throw new BerthError("not-found", `node ${ref.node} runs no container of pod ${ref.pod}`);
+async function some(recordRoot: string, ref: ContainerRef): Promise<ProcessId[][]> {
+  const found = await processesByContainer(recordRoot, ref);
+  if (found.flat().length === 0)
+    throw new BerthError("not-found", `node ${ref.node} runs no container of pod ${ref.pod}`);
   return found;
 }
 
 /** Sends SIGSTOP to every process of a pod's containers, and waits until all have stopped. */
 export async function freezeContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
   await waitFor(`pod ${ref.pod} to be frozen`, async () => {
-    const processes = await some(recordRoot, ref);
+    const processes = (await some(recordRoot, ref)).flat();
     for (const target of processes) signal(target, "SIGSTOP");
     return processes.every(({ pid }) => isStopped(pid)) ? true : undefined;
   });
@@ -63,21 +68,12 @@ export async function freezeContainers(recordRoot: string, ref: ContainerRef): P
 
 /** Resumes a frozen pod with SIGCONT. */
 export async function thawContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
-  for (const target of await some(recordRoot, ref)) signal(target, "SIGCONT");
+  for (const target of (await some(recordRoot, ref)).flat()) signal(target, "SIGCONT");
 }
 
 /** Sends a signal to the first process of each of the pod's containers, or SIGKILL to all of their processes. */
 export async function killContainers(recordRoot: string, ref: ContainerRef, name: NodeJS.Signals): Promise<void> {
-  const processes = await some(recordRoot, ref);
-  const first = (target: ProcessId): boolean => isFirstInNamespace(target.pid);
-  for (const target of name === "SIGKILL" ? processes : processes.filter(first)) signal(target, name);
-}
-
-/** The last number of NSpid in /proc/PID/status is the process's PID in its own namespace. */
-function isFirstInNamespace(pid: number): boolean {
-  try {
-    return /^NSpid:.*\t1$/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
-  } catch {
-    return false;
-  }
+  const containers = await some(recordRoot, ref);
+  for (const target of containers.flatMap((processes) => (name === "SIGKILL" ? processes : processes.slice(0, 1))))
+    signal(target, name);
 }
