@@ -23,6 +23,8 @@ spec:
       enableServiceLinks: false
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
+      # Keeps the controller from being PID 1, which would ignore a SIGTERM that arrives while Node.js is still loading.
+      shareProcessNamespace: true
       nodeSelector: { kubernetes.io/os: linux }
       # Some clusters have only control plane nodes.
       tolerations:

@@ -27,6 +27,8 @@ spec:
       dnsPolicy: Default
       # Allows time to hand over all addresses.
       terminationGracePeriodSeconds: 30
+      # Keeps the speaker from being PID 1, which would ignore a SIGTERM that arrives while Node.js is still loading.
+      shareProcessNamespace: true
       nodeSelector: { kubernetes.io/os: linux }
       # A node that is NotReady or drained may still have to announce addresses.
       tolerations:

@@ -14,6 +14,9 @@ export interface ProcessLike {
  * Runs the handler on the first SIGTERM or SIGINT, then exits with 0, or with 1 if the handler failed. The handler must
  * limit its own duration, because the kubelet kills the process after terminationGracePeriodSeconds. A second signal
  * exits immediately.
+ *
+ * Call it before acquiring any Lease. An earlier signal simply ends the process, unless that is PID 1 (pid_namespaces(7)).
+ * No handler can be installed early enough to cover Node's own start, so the pods set shareProcessNamespace.
  */
 export function onShutdown(
   handler: (signal: ShutdownSignal) => Promise<void>,

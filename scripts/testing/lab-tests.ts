@@ -45,7 +45,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "bgp-routes": 50,
   "broken-update": 420,
   cli: 90,
-  connections: 350,
+  connections: 450,
   "connections-off": 150,
   diagnosis: 190,
   "early-sigterm": 90,

@@ -1680,6 +1680,8 @@ spec:
       enableServiceLinks: false
       priorityClassName: system-cluster-critical
       terminationGracePeriodSeconds: 30
+      # Keeps the controller from being PID 1, which would ignore a SIGTERM that arrives while Node.js is still loading.
+      shareProcessNamespace: true
       nodeSelector: { kubernetes.io/os: linux }
       # Some clusters have only control plane nodes.
       tolerations:
@@ -1775,6 +1777,8 @@ spec:
       dnsPolicy: Default
       # Allows time to hand over all addresses.
       terminationGracePeriodSeconds: 30
+      # Keeps the speaker from being PID 1, which would ignore a SIGTERM that arrives while Node.js is still loading.
+      shareProcessNamespace: true
       nodeSelector: { kubernetes.io/os: linux }
       # A node that is NotReady or drained may still have to announce addresses.
       tolerations:
