@@ -114,7 +114,7 @@ class DeadNodeFixture {
     else await this.#untilRouted(this.#router, cluster, local);
     const client = this.#router === undefined ? "c1" : "remote";
     const outage = { namespace: ns, victim, client, addresses: { cluster, local }, downMs: this.#row.downMs };
-    const watch = new PodWatch(lab);
+    const watch = await PodWatch.start(lab);
     const { failures, returnMs, reconnectedAt } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
     this.#reconnectedAt = reconnectedAt;
     this.#runs += 1;

@@ -4,6 +4,8 @@ import { isPodReady, type PodObject } from "../../e2e/berth.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { Spawned } from "../../lab/network/spawned.ts";
 
+/** Without a resourceVersion, the API server may not start the watch until a pod changes. */
+const WATCH_PATH = "/api/v1/pods?watch=true&resourceVersion=0";
 const MARK_REASON = "BerthNodeUnreachable";
 /** The controller learns of a node's return from its speaker's next Lease renewal. */
 const RETURN_GRACE_MS = 3_000;
@@ -36,14 +38,26 @@ export class PodWatch {
   #kubectl: Spawned | undefined;
   #isStopped = false;
 
-  constructor(lab: Lab) {
+  private constructor(lab: Lab) {
     this.#ended = this.#watch(lab);
+  }
+
+  /** Resolves once the watch is running. */
+  static async start(lab: Lab): Promise<PodWatch> {
+    const watch = new PodWatch(lab);
+    try {
+      await lab.waitFor("the watch of all pods to start", () => watch.changes[0], { everyMs: 20 });
+    } catch (error) {
+      await watch.stop();
+      throw error;
+    }
+    return watch;
   }
 
   async #watch(lab: Lab): Promise<void> {
     while (!this.#isStopped) {
       let rest = "";
-      this.#kubectl = new Spawned([lab.kubectlPath, "get", "--raw", "/api/v1/pods?watch=true"], (chunk) => {
+      this.#kubectl = new Spawned([lab.kubectlPath, "get", "--raw", WATCH_PATH], (chunk) => {
         const lines = `${rest}${chunk}`.split("\n");
         rest = lines.pop() ?? "";
         this.changes.push(...lines.flatMap(parseChange));
@@ -53,12 +67,10 @@ export class PodWatch {
     }
   }
 
-  /** Throws if the watch has seen nothing, which would hide every mark. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#kubectl?.stop();
     await this.#ended;
-    if (this.changes.length === 0) throw new Error(`the watch saw no pod: ${this.#kubectl?.stderr}`);
   }
 }
 

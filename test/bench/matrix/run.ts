@@ -32,7 +32,7 @@ export async function runRow(stage: MatrixFixture, row: Row): Promise<RunResult>
   await stage.moveAllToVictim();
   if (!MARK_PODS) return measureFault(stage, row);
   await stage.untilPodsReady();
-  const watch = new PodWatch(stage.berth.lab);
+  const watch = await PodWatch.start(stage.berth.lab);
   try {
     const result = await measureFault(stage, row);
     const dead = row.disconnects ? { node: VICTIM, reconnectedAt: Date.now() } : undefined;
