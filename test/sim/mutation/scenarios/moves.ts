@@ -123,9 +123,12 @@ export const labelComesAndGoes: MutationScenario = (mutation) => {
   return [...allViolations(cluster), ...violationUnless(cluster.moves.length === before, describeMoves(cluster))];
 };
 
-/** Two nodes start before either sees the other's announcement, and the API server takes seconds to decide. */
+/**
+ * Two nodes start before either sees the other's announcement, and the API server takes seconds to decide. Only some
+ * seeds produce that race, so a range is run.
+ */
 export const bothStartAnnouncing: MutationScenario = (mutation) => {
-  return [1, 8].flatMap((seed) => {
+  return Array.from({ length: 30 }, (_, index) => index + 1).flatMap((seed) => {
     const cluster = clusterWithOneHolder({ mutation, seed, addresses: 200 });
     cluster.api.slowMs = 2_000;
     injectFault(cluster, "power", "n1", FOR_LONG_MS);
