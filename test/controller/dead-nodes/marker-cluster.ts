@@ -57,13 +57,9 @@ export class MarkerCluster {
 
   /** Replaces all controller processes with new ones. */
   async start(replicas = 1): Promise<void> {
-    await this.stop();
+    await Promise.all(this.#markers.map((marker) => marker.stop()));
     this.#markers = Array.from({ length: replicas }, () => this.#createMarker());
     await this.#time.advance(0);
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.#markers.splice(0).map((marker) => marker.stop()));
   }
 
   setNode(name: string, { bootID = "boot-1", ready = "True" } = {}): void {

@@ -1,9 +1,9 @@
-import { afterEach, describe, expect, test } from "@jest/globals";
+import { describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { MarkerCluster } from "./marker-cluster.ts";
 
+/** Its timers are simulated, so a cluster does nothing once its test has ended. */
 let cluster: MarkerCluster;
-afterEach(() => cluster.stop());
 
 /** The Service `web` has a pod on n1 and one on n2. */
 async function start({ nodes = 3, replicas = 1 } = {}): Promise<void> {
