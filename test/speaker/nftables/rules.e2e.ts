@@ -73,6 +73,9 @@ afterAll(async () => {
 });
 
 beforeEach(() => {
+  // The servers still retransmit on earlier tests' connections, and the client's resets would count as passed packets.
+  const rule = `tcp dport 80 tcp sport <= ${unusedPorts(1)[0]} drop`;
+  nft(CLIENT_NS, `table inet finished { chain out { type filter hook output priority -10; ${rule}; }; }`);
   client = new HttpClient(
     CLIENT_NS,
     FAMILIES.map(({ vip }) => vip),
@@ -153,6 +156,8 @@ describe("with the default conntrack settings", () => {
     const ports = unusedPorts(PORTS);
     for (const node of NODES) moveTo(node);
     expect([await client.run("open", ports), await client.run("request", ports)]).toEqual([ALL_OK, ALL_OK]);
+    // Includes the delayed ACKs.
+    await sleep(500);
     expect(countPassedPackets()).toBe(0);
   });
 
