@@ -63,16 +63,25 @@ test("a new Service resets no session", async () => {
 });
 
 test("failures from packet loss are counted, and the sessions recover", async () => {
+  const metrics = async () => (await lab.exec("n2", [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"])).stdout;
   await lab.lose("n2", 50);
   try {
     await lab.waitFor("a BFD failure in the metrics", async () => {
-      const { stdout } = await lab.exec("n2", [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
-      expect(stdout).toMatch(/^berth_speaker_bfd_session_downs_total\{.*\} [1-9]/m);
+      expect(await metrics()).toMatch(/^berth_speaker_bfd_session_downs_total\{.*\} [1-9]/m);
       return true;
     });
   } finally {
     await lab.lose("n2", 0);
   }
+  // The routes and the status may not show the failure yet, so they cannot prove the recovery.
+  await lab.waitFor(
+    "the speaker's BGP and BFD sessions to be up again",
+    async () => {
+      expect((await metrics()).match(/^berth_speaker_(bgp|bfd)_session_up\{.*\} 1$/gm)).toHaveLength(4);
+      return true;
+    },
+    { timeoutMs: 60_000 },
+  );
   await untilAllUp();
   await berth.ready();
 });
