@@ -2,7 +2,7 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } from "../../lib/model/bgp/report.ts";
-import { hasBgpPeers, usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { type AnnouncementMode, announcementMode } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createLeaseExpiryCheck, type LeaseView } from "./view.ts";
@@ -21,14 +21,7 @@ export interface SessionRow extends SessionReport {
   readonly nodes: readonly string[];
 }
 
-/** How Berth announces an address. "external" means that it only allocates it (`bgp.peers: []`). */
-export type AnnouncementMode = "layer2" | "bgp" | "both" | "external";
-
-export function announcementMode(subject: Pick<VirtualIP, "l2" | "bgp">): AnnouncementMode {
-  const hasPeers = hasBgpPeers(subject);
-  if (usesLayer2(subject)) return hasPeers ? "both" : "layer2";
-  return hasPeers ? "bgp" : "external";
-}
+export { type AnnouncementMode, announcementMode };
 
 export function usesBgp(mode: AnnouncementMode): boolean {
   return mode === "bgp" || mode === "both";

@@ -119,3 +119,15 @@ export function hasBgpPeers({ bgp }: { readonly bgp?: BgpRules | undefined }): b
 export function usesLayer2({ l2 }: { readonly l2: L2Rules }): boolean {
   return l2.nodeSelector?.matchExpressions.some(({ key }) => key === BGP_ONLY_KEY) !== true;
 }
+
+/** How Berth announces an address. "external" means that it only allocates it (`bgp.peers: []`). */
+export type AnnouncementMode = "layer2" | "bgp" | "both" | "external";
+
+export function announcementMode(subject: {
+  readonly l2: L2Rules;
+  readonly bgp?: BgpRules | undefined;
+}): AnnouncementMode {
+  const hasPeers = hasBgpPeers(subject);
+  if (usesLayer2(subject)) return hasPeers ? "both" : "layer2";
+  return hasPeers ? "bgp" : "external";
+}
