@@ -101,3 +101,19 @@ export function parseJson(text: string): Json {
     return [];
   }
 }
+
+const LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration";
+
+/**
+ * Returns a warning if the last `kubectl apply` had `FIELD:` without a value in the spec. YAML reads that as null, and
+ * the API server drops it, so the feature that `FIELD: {}` would turn on stays off. Call it only while the feature is
+ * off, because other ways to edit an object leave the annotation unchanged.
+ *
+ * `kubectl create` leaves no trace of the null. Marking the field `nullable` in the CRD would keep it in that case, but
+ * server-side apply, which now rejects the null, would then accept it and turn the feature off.
+ */
+export function nullBlockWarning({ annotations }: ObjectMeta, field: string, feature: string): string | undefined {
+  const applied = annotations[LAST_APPLIED_ANNOTATION];
+  if (applied === undefined || fields(fields(parseJson(applied))["spec"])[field] !== null) return undefined;
+  return `spec.${field} has no value, so ${feature} is off. Write "${field}: {}" to turn it on, or remove the line`;
+}

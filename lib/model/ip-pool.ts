@@ -1,4 +1,4 @@
-import { type BgpRules, NO_LAYER2, parseBgpRules } from "./bgp/rules.ts";
+import { type BgpRules, NO_LAYER2, parseBgpRules, usesLayer2 } from "./bgp/rules.ts";
 import { parseConditions } from "./conditions.ts";
 import {
   asBoolean,
@@ -8,6 +8,7 @@ import {
   fields,
   type Json,
   type JsonObject,
+  nullBlockWarning,
   parseMeta,
   texts,
 } from "./decode.ts";
@@ -159,4 +160,32 @@ function parseStatus(status: JsonObject): IPPoolStatus {
     availableIPv4: count("availableIPv4"),
     availableIPv6: count("availableIPv6"),
   };
+}
+
+/** A part of a valid spec that probably does not do what its author meant. */
+export interface SpecWarning {
+  readonly reason: "NullBlock" | "InterfaceRegex";
+  readonly message: string;
+}
+
+/**
+ * Syntax that only regular expressions have, or a dot straight after a prefix that the kernel and udev always continue.
+ * Other dots are not suspicious: `eth0.*` is a glob for the VLANs of eth0.
+ */
+const REGEX_SYNTAX = /[\^$[\](){}|+\\]|^(eth|en[opsx]?|bond|wlan|wlp?)?\./;
+
+export function findSpecWarnings(pool: IPPool): readonly SpecWarning[] {
+  const nullBlocks = [
+    pool.bgp === undefined ? nullBlockWarning(pool.meta, "bgp", "BGP") : undefined,
+    usesLayer2(pool) ? undefined : nullBlockWarning(pool.meta, "l2", "layer 2"),
+  ];
+  const regexes = pool.l2.interfaces.flatMap((name, index) =>
+    REGEX_SYNTAX.test(name)
+      ? `spec.l2.interfaces[${index}]: "${name}" looks like a regular expression, but only * and ? are wildcards. Use a name or a glob such as eth0 or en*`
+      : [],
+  );
+  return [
+    ...nullBlocks.flatMap((message) => (message === undefined ? [] : { reason: "NullBlock" as const, message })),
+    ...regexes.map((message) => ({ reason: "InterfaceRegex" as const, message })),
+  ];
 }

@@ -131,3 +131,11 @@ export function announcementMode(subject: {
   if (usesLayer2(subject)) return hasPeers ? "both" : "layer2";
   return hasPeers ? "bgp" : "external";
 }
+
+/** How tables and an IPPool's Mode condition name each mode. */
+export const MODE_NAMES: Readonly<Record<AnnouncementMode, string>> = {
+  layer2: "Layer2",
+  bgp: "BGP",
+  both: "Layer2AndBGP",
+  external: "AllocateOnly",
+};
