@@ -13,6 +13,11 @@ import { type Link, skippedLink } from "./chain.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const MAX_ITEMS_PER_LINE = 8;
+const CILIUM_PROXY_LINK: Link = {
+  what: "Endpoints",
+  state: "ok",
+  lines: ["Cilium serves this Gateway or Ingress on every node; Berth does not check its routes"],
+};
 
 /** @param deadEndpoints The result of `findDeadEndpoints` for this Service, which needs cluster-wide access. */
 export function trafficLinks(
@@ -22,6 +27,7 @@ export function trafficLinks(
 ): readonly Link[] {
   const key = serviceKey(service.meta);
   const ownSlices = slices.filter((slice) => slice.service === key && slice.hasEndpoints);
+  if (ownSlices.some((slice) => slice.isPlaceholder)) return [sourceRangesLink(service), CILIUM_PROXY_LINK];
   const declared = containerPorts.get(key);
   const arePodsUnread = declared === undefined && formatSelector(service.selector) !== "";
   return [

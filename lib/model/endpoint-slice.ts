@@ -1,8 +1,11 @@
-import { asBoolean, asText, fields, items, type Json, parseMeta } from "./decode.ts";
+import { asBoolean, asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
 
 /** Names the Service that an EndpointSlice belongs to. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
+
+/** The only endpoint of a Service that Cilium creates for a Gateway or an Ingress. It is not a real address. */
+const CILIUM_PLACEHOLDER = "192.192.192.192";
 
 /** The parts of a discovery.k8s.io/v1 EndpointSlice that decide which nodes may announce an address. */
 export interface EndpointSlice {
@@ -15,6 +18,11 @@ export interface EndpointSlice {
    * such endpoints.
    */
   readonly endpoints: readonly Endpoint[];
+  /**
+   * The slice holds Cilium's placeholder, which `endpoints` omits. Cilium's Envoy serves such a Service on every node,
+   * in both IP families and under both traffic policies.
+   */
+  readonly isPlaceholder: boolean;
 }
 
 export interface Endpoint {
@@ -33,11 +41,14 @@ export function parseEndpointSlice(raw: Json): EndpointSlice | undefined {
   const addressType = asText(fields(raw)["addressType"]);
   if (meta === undefined || (addressType !== "IPv4" && addressType !== "IPv6" && addressType !== "FQDN"))
     return undefined;
+  const all = items(fields(raw)["ports"]).length === 0 ? [] : items(fields(raw)["endpoints"]);
+  const real = all.filter((endpoint) => texts(fields(endpoint)["addresses"])[0] !== CILIUM_PLACEHOLDER);
   return {
     meta,
     service: meta.labels[SERVICE_NAME_LABEL] ?? "",
     addressType,
-    endpoints: items(fields(raw)["ports"]).length === 0 ? [] : items(fields(raw)["endpoints"]).map(parseEndpoint),
+    endpoints: real.map(parseEndpoint),
+    isPlaceholder: real.length < all.length,
   };
 }
 

@@ -17,6 +17,8 @@ export interface FamilyEndpoints {
   readonly ready: ReadonlySet<string>;
   /** Nodes with an endpoint that accepts traffic. */
   readonly serving: ReadonlySet<string>;
+  /** Cilium serves the Service on every node, without endpoints. Both sets are then empty. */
+  readonly isOnEveryNode?: true;
 }
 
 export type ServiceEndpoints = Readonly<Record<Family, FamilyEndpoints>>;
@@ -32,6 +34,7 @@ export interface SliceSummary {
   readonly hasAny: boolean;
   readonly ready: readonly string[];
   readonly serving: readonly string[];
+  readonly isPlaceholder?: true;
 }
 
 export function summariseSlice(slice: EndpointSlice): SliceSummary {
@@ -45,6 +48,7 @@ export function summariseSlice(slice: EndpointSlice): SliceSummary {
     hasAny: serving.length > 0,
     ready: nodeNamesOf(ready),
     serving: nodeNamesOf(serving),
+    ...(slice.isPlaceholder ? { isPlaceholder: true } : {}),
   };
 }
 
@@ -53,11 +57,17 @@ export function summariseSlice(slice: EndpointSlice): SliceSummary {
  * families.
  */
 const NO_ENDPOINTS: FamilyEndpoints = { hasAny: false, ready: new Set(), serving: new Set() };
+const ON_EVERY_NODE: FamilyEndpoints = { ...NO_ENDPOINTS, hasAny: true, isOnEveryNode: true };
 
-/** Merges the slices of one Service. */
+/**
+ * Merges the slices of one Service. A Gateway with TCP or UDP routes has real endpoints beside Cilium's placeholder.
+ * They take precedence, because with externalTrafficPolicy Local only their nodes serve every port.
+ */
 export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndpoints {
   const mergeFamily = (type: SliceSummary["addressType"]): FamilyEndpoints => {
     const familySlices = slices.filter((slice) => slice.addressType === type);
+    const hasNodes = familySlices.some((slice) => slice.serving.length > 0);
+    if (!hasNodes && slices.some((slice) => slice.isPlaceholder)) return ON_EVERY_NODE;
     if (!familySlices.some((slice) => slice.hasAny)) return NO_ENDPOINTS;
     return {
       hasAny: true,
@@ -106,7 +116,7 @@ export function addressEndpoints(
     local: service.externalTrafficPolicy === "Local",
     endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
   }));
-  const local = found.filter((entry) => entry.local).map((entry) => entry.endpoints);
+  const local = found.filter((entry) => entry.local && !entry.endpoints?.isOnEveryNode).map((entry) => entry.endpoints);
   return {
     hasServices: found.length > 0,
     hasAny: found.some((entry) => entry.endpoints?.hasAny === true),

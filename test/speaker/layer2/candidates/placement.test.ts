@@ -145,7 +145,8 @@ describe("endpoints", () => {
     summariseSlice({
       meta: { ...meta("web-1", 1), namespace: "default" },
       service: "web",
-      addressType,
+      isPlaceholder: false,
+    addressType,
       endpoints: endpoints.map(([nodeName, ready, serving, terminating]) => ({
         nodeName,
         ready,
