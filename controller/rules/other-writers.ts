@@ -1,7 +1,6 @@
 /** Other programs that write to the status of Berth's Services, and how to stop each of them. */
 
-/** The field manager name of Berth's controller. */
-export const FIELD_MANAGER = "berth-controller";
+export { FIELD_MANAGER } from "../../lib/model/meta.ts";
 
 export const DISABLE_SERVICELB_HINT =
   "start every k3s server with --disable=servicelb (RKE2: without --enable-servicelb)";
@@ -59,7 +58,7 @@ export function otherWriterRemedy(manager: string | undefined): string {
 /**
  * The warning for a Service whose status had to be repaired. Undefined if the cause may have been a one-off manual
  * edit.
- * @param manager the field manager of the ingress list, or undefined if the list was emptied and so has none
+ * @param manager the Service's `ingressWriter`, or undefined if the list was emptied and no field manager shows by whom
  * @param isRepeated whether the status was also repaired recently
  */
 export function otherWriterMessage(manager: string | undefined, isRepeated: boolean): string | undefined {

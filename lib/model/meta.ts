@@ -29,6 +29,8 @@ export const GROUP = "berth.dev";
 export const API_VERSION = "berth.dev/v1alpha1";
 /** The `spec.loadBalancerClass` that selects Berth. */
 export const LB_CLASS = "berth.dev/l2";
+/** The field manager name of Berth's controller. */
+export const FIELD_MANAGER = "berth-controller";
 /**
  * The three finalizers below were put on Services, VirtualIPs and IPPools by earlier versions of Berth. They are now
  * only removed, never added. Removing one needs a running controller, but `kubectl delete -f` on the manifest deletes

@@ -1,6 +1,6 @@
 import { parseConditions } from "./conditions.ts";
 import { asInteger, asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
-import type { Condition, Labels, ObjectMeta, PortProtocol } from "./meta.ts";
+import { type Condition, FIELD_MANAGER, type Labels, type ObjectMeta, type PortProtocol } from "./meta.ts";
 import type { ExternalTrafficPolicy } from "./virtual-ip.ts";
 
 export type IpFamily = "IPv4" | "IPv6";
@@ -53,7 +53,10 @@ export interface Service {
   readonly sourceRanges?: readonly string[];
   readonly ingress: readonly Ingress[];
   readonly conditions: readonly Condition[];
-  /** The field manager that last wrote the ingress list. Absent if the list is empty. */
+  /**
+   * The field manager that last wrote the ingress list. An empty list has none, so this is then the last program other
+   * than Berth that wrote any part of the status. Absent if there is no such manager.
+   */
   readonly ingressWriter?: string;
 }
 
@@ -85,14 +88,19 @@ export function parseService(raw: Json): Service | undefined {
 
 /**
  * Finds the field manager of status.loadBalancer.ingress in `metadata.managedFields`. The list is atomic, so the
- * manager that changed it last is its only owner.
+ * manager that changed it last is its only owner. A program that empties the list can be identified only if it also
+ * wrote another field, as Cilium does with its condition.
  */
 function findIngressWriter(raw: Json): string | undefined {
-  const owner = items(fields(fields(raw)["metadata"])["managedFields"]).find((entry) => {
-    const status = fields(fields(fields(entry)["fieldsV1"])["f:status"]);
+  const entries = items(fields(fields(raw)["metadata"])["managedFields"]).map(fields);
+  const owner = entries.find(({ fieldsV1 }) => {
+    const status = fields(fields(fieldsV1)["f:status"]);
     return "f:ingress" in fields(status["f:loadBalancer"]);
   });
-  return asText(fields(owner)["manager"]);
+  // The API server sorts the entries of each operation by time.
+  const writer =
+    owner ?? entries.findLast(({ subresource, manager }) => subresource === "status" && manager !== FIELD_MANAGER);
+  return asText(writer?.["manager"]);
 }
 
 function parseIngress(raw: Json): Ingress {

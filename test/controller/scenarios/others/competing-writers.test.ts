@@ -172,6 +172,28 @@ describe("names the other writer in a warning on the Service", () => {
     expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
+  test("names a program that clears the list by the condition that it also wrote", async () => {
+    const scene = new TestCluster();
+    scene.pool("first", ["10.0.0.1-10.0.0.3"]);
+    scene.service("web");
+    await scene.settle();
+    const fieldsV1 = { "f:status": { "f:conditions": {} } };
+    const managedFields = [
+      ...["cilium-operator-lb-ipam", "berth-controller"].map((manager) => ({
+        manager,
+        subresource: "status",
+        fieldsV1,
+      })),
+      { manager: "kubectl-edit", fieldsV1: { "f:spec": {} } },
+    ];
+    scene.edit("web", { metadata: { managedFields } });
+    scene.overwriteStatus("web", []);
+    await scene.settle(2_000);
+    expect(told(scene)).toEqual([
+      expect.stringMatching(/Cilium \(field manager "cilium-operator-lb-ipam"\).*its pools/),
+    ]);
+  });
+
   test.each([
     ["an unknown program", ["192.168.1.10"], /"somebody".*stop that program/],
     ["a writer that clears the list and so cannot be identified", [], /clearing the addresses.*--disable=servicelb/],
