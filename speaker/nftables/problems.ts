@@ -18,6 +18,25 @@ export function dataPlaneProblem(proxy: ProxyPresence, links: readonly Link[]): 
   return `${requirement}, but nothing listens on kube-proxy's health port 10256. If Cilium or another plugin replaces kube-proxy, turn the setting off`;
 }
 
+/** Network plugins that can forward Service traffic without conntrack, by an interface that each of them creates. */
+const PLUGIN_BY_INTERFACE: ReadonlyMap<string, string> = new Map([
+  ["cilium_host", "Cilium"],
+  ["bpfin.cali", "Calico with eBPF"],
+  ["ovn-k8s-mp0", "OVN-Kubernetes"],
+]);
+
+/**
+ * Why a working health port does not show that keepConnections works. These plugins can serve that port themselves, or
+ * take Service traffic before a running kube-proxy sees it. They can also leave Services to kube-proxy, and the speaker
+ * cannot tell which, so it keeps the rules.
+ */
+export function dataPlaneDoubt(links: readonly Link[]): string | undefined {
+  const name = links.find((link) => PLUGIN_BY_INTERFACE.has(link.name))?.name;
+  if (name === undefined) return undefined;
+  const plugin = PLUGIN_BY_INTERFACE.get(name);
+  return `keepConnections may not work: the interface ${name} shows that this node runs ${plugin}. If that replaces kube-proxy, open connections are reset, so turn the setting off`;
+}
+
 /** What keeps a feature from working for some of the node's addresses of one family. */
 export function missingAddressProblem(
   feature: NftablesFeature,

@@ -18,7 +18,7 @@ import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { writeEvent } from "../../write-event.ts";
 import { planPing, type ServedAddress, toServedAddress } from "../addresses.ts";
-import { dataPlaneProblem, describeNftError, missingAddressProblem } from "../problems.ts";
+import { dataPlaneDoubt, dataPlaneProblem, describeNftError, missingAddressProblem } from "../problems.ts";
 import { externalInterfaceIndexes, findUnaddressedInterface, type Layer2View, planHops } from "../rings.ts";
 import { renderCheck, type TablePlan } from "../rules.ts";
 import type { RunNft } from "./kernel.ts";
@@ -153,7 +153,7 @@ export class NftablesKeeper {
         causes.set(feature, causes.get(feature) ?? cause);
       }
     }
-    this.#publishReport(causes, host.proxy);
+    this.#publishReport(causes, host);
   }
 
   async #findMissingTables(): Promise<void> {
@@ -181,13 +181,17 @@ export class NftablesKeeper {
     };
   }
 
-  #publishReport(causes: ReadonlyMap<NftablesFeature, string | undefined>, proxy: ProxyPresence): void {
+  #publishReport(causes: ReadonlyMap<NftablesFeature, string | undefined>, { proxy, links }: HostState): void {
     const { features, instance, onReport } = this.#options;
-    const isConfirmed = (feature: NftablesFeature): boolean => feature !== "keepConnections" || proxy === "present";
+    const hasRules = features.includes("keepConnections") && !causes.get("keepConnections");
+    const doubt = hasRules ? dataPlaneDoubt(links) : undefined;
+    const isConfirmed = (feature: NftablesFeature): boolean =>
+      feature !== "keepConnections" || (proxy === "present" && doubt === undefined);
     const working = features.filter((feature) => !causes.get(feature) && isConfirmed(feature));
     const problems = features
       .filter((feature) => causes.get(feature))
-      .map((feature) => `${feature} does not work: ${causes.get(feature)}`);
+      .map((feature) => `${feature} does not work: ${causes.get(feature)}`)
+      .concat(doubt ?? []);
     for (const feature of features) featureWorking.set({ feature }, Number(working.includes(feature)));
     for (const problem of problems) if (!this.#report?.problems.includes(problem)) void this.#warn(problem);
     const report = { instance, working, problems };

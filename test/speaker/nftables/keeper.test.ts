@@ -115,6 +115,21 @@ test.each([
   expect(reports).toMatchObject([{ working: ["answerPing"], problems: [expect.stringContaining(cause)] }]);
 });
 
+test.each([
+  ["cilium_host", "present", "runs Cilium"],
+  ["cilium_host", "unknown", "runs Cilium"],
+  ["bpfin.cali", "present", "runs Calico with eBPF"],
+  ["ovn-k8s-mp0", "present", "runs OVN-Kubernetes"],
+] as const)(
+  "with %s and kube-proxy %s, keepConnections has rules but is not reported as working",
+  async (name, proxy, cause) => {
+    const { kernel, reports, start } = setUp({ proxy, links: [...LINKS, link(9, name)] });
+    await start();
+    expect(kernel.table).toContain("dup to 10.0.0.1");
+    expect(reports).toMatchObject([{ working: ["answerPing"], problems: [expect.stringContaining(cause)] }]);
+  },
+);
+
 test("the rules stay while kube-proxy restarts", async () => {
   const { kernel, reports, start } = setUp({ proxy: "unknown" });
   await start();
