@@ -26,7 +26,12 @@ import {
   type ServiceCidr,
   serviceKey,
 } from "../../lib/model/service.ts";
-import { LEASE_SELECTOR, parseRawNodeNetworks, parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
+import {
+  LEASE_SELECTOR,
+  parseRawNodeNetworks,
+  parseRenewal,
+  parseSpeakerLease,
+} from "../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -207,7 +212,7 @@ export async function findBerthNamespace(api: KubeApi): Promise<string | undefin
   const binding = await unlessForbidden(ignoreNotFound(api.get(path)));
   const boundNamespace = asText(fields(items(fields(binding)["subjects"])[0])["namespace"]);
   if (boundNamespace) return boundNamespace;
-  const renewTimeOf = (lease: Json): string => asText(fields(fields(lease)["spec"])["renewTime"]) ?? "";
+  const renewTimeOf = (lease: Json): string => parseRenewal(lease).renewTime;
   const leases = (await unlessForbidden(listLeases(api, {}))) ?? [];
   const newest = leases.toSorted((left, right) => renewTimeOf(left).localeCompare(renewTimeOf(right))).at(-1);
   return parseMeta(newest ?? null)?.namespace || process.env["POD_NAMESPACE"] || undefined;

@@ -1,8 +1,9 @@
 /** Reads what is needed to find endpoints on dead nodes. In a healthy cluster this makes no request. */
 import { findDeadNodes } from "../../controller/view/dead-nodes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { apiPath } from "../../lib/kube/path.ts";
-import { asText, fields, parseMeta } from "../../lib/model/decode.ts";
+import { apiPath, kubeletLeasePath } from "../../lib/kube/path.ts";
+import { parseMeta } from "../../lib/model/decode.ts";
+import { parseRenewal } from "../../lib/model/speaker-lease.ts";
 import { parseSliceDetails } from "../service-details.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { listItems, unlessForbidden } from "./cluster.ts";
@@ -13,11 +14,10 @@ import { listItems, unlessForbidden } from "./cluster.ts";
  */
 export async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
   if (![...findDeadNodes(snapshot).values()].includes("speaker-lease")) return snapshot;
-  const path = apiPath("coordination.k8s.io/v1", "leases", { namespace: "kube-node-lease" });
-  const leases = (await unlessForbidden(listItems(api, path))) ?? [];
+  const leases = (await unlessForbidden(listItems(api, kubeletLeasePath()))) ?? [];
   const renewTimes = leases.flatMap((raw) => {
-    const [node, renewTime] = [parseMeta(raw)?.name, asText(fields(fields(raw)["spec"])["renewTime"])];
-    return node === undefined || renewTime === undefined ? [] : [[node, renewTime] as const];
+    const [node, renewTime] = [parseMeta(raw)?.name, parseRenewal(raw).renewTime];
+    return node === undefined || renewTime === "" ? [] : [[node, renewTime] as const];
   });
   return { ...snapshot, kubeletRenewTimes: new Map(renewTimes) };
 }

@@ -32,3 +32,11 @@ export function pointerSegment(text: string): string {
 export function speakerLeasePath(namespace: string, node: string): string {
   return apiPath("coordination.k8s.io/v1", "leases", { namespace, name: speakerLeaseName(node) });
 }
+
+export const KUBELET_LEASE_NAMESPACE = "kube-node-lease";
+
+/** Without `node`, the path of all the kubelets' Leases. */
+export function kubeletLeasePath(node?: string): string {
+  const parts = node === undefined ? {} : { name: node };
+  return apiPath("coordination.k8s.io/v1", "leases", { namespace: KUBELET_LEASE_NAMESPACE, ...parts });
+}

@@ -4,7 +4,7 @@
  */
 import type { Informer } from "../../../lib/kube/api.ts";
 import { createInformer } from "../../../lib/kube/informer.ts";
-import { apiPath } from "../../../lib/kube/path.ts";
+import { apiPath, KUBELET_LEASE_NAMESPACE, kubeletLeasePath } from "../../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../../lib/kube/reconcile-loop.ts";
 import { MARK_PODS_CONFIG_MAP, type MarkPodsStatus } from "../../../lib/model/dead-nodes.ts";
 import { parseMeta } from "../../../lib/model/decode.ts";
@@ -17,11 +17,10 @@ import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
 
 export type MarkPodsDeps = Omit<PodMarkerDeps, "slices" | "kubeletRenewals">;
 
-const KUBELET_LEASES = "kube-node-lease";
 const PERMISSIONS: readonly Permission[] = [
   { group: "", resource: "pods", verbs: ["get"] },
   { group: "", resource: "pods/status", verbs: ["patch"] },
-  { group: "coordination.k8s.io", resource: "leases", verbs: ["list", "watch"], namespace: KUBELET_LEASES },
+  { group: "coordination.k8s.io", resource: "leases", verbs: ["list", "watch"], namespace: KUBELET_LEASE_NAMESPACE },
 ];
 const RECHECK_FORBIDDEN_MS = 5_000;
 const RECHECK_ALLOWED_MS = 60_000;
@@ -103,8 +102,7 @@ export class MarkPodsSetting {
       if (kubeletRenewals.observe(node, kubeletLeases.get(key), deps.clock.monotonicMs()))
         this.#marker?.onRenewal(node);
     };
-    const leasePath = apiPath("coordination.k8s.io/v1", "leases", { namespace: KUBELET_LEASES });
-    const leaseOptions = { path: leasePath, parse: parseRenewal, onChange: onKubeletLease, onSynced };
+    const leaseOptions = { path: kubeletLeasePath(), parse: parseRenewal, onChange: onKubeletLease, onSynced };
     const kubeletLeases = createInformer(deps.api, leaseOptions, deps);
     const sliceOptions = {
       path: apiPath("discovery.k8s.io/v1", "endpointslices"),

@@ -1,7 +1,7 @@
 /** Reads the Leases of other nodes' kubelets. peers/cut-off.ts explains why. */
 import type { KubeApi } from "../../../lib/kube/api.ts";
-import { apiPath } from "../../../lib/kube/path.ts";
-import { asText, fields } from "../../../lib/model/decode.ts";
+import { kubeletLeasePath } from "../../../lib/kube/path.ts";
+import { parseRenewal } from "../../../lib/model/speaker-lease.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { SpeakerInput } from "../node/state.ts";
@@ -22,11 +22,10 @@ export class KubeletLeaseReader {
 
   /** Posts nothing on failure, as when an older manifest lacks the permission. The peer then keeps its addresses. */
   async read(node: string): Promise<void> {
-    const path = apiPath("coordination.k8s.io/v1", "leases", { namespace: "kube-node-lease", name: node });
     try {
-      const lease = await this.#api.get(path, { timeoutMs: READ_TIMEOUT_MS });
+      const lease = await this.#api.get(kubeletLeasePath(node), { timeoutMs: READ_TIMEOUT_MS });
       this.#isFailing = false;
-      this.#post({ type: "kubelet-lease", node, renewTime: asText(fields(fields(lease)["spec"])["renewTime"]) ?? "" });
+      this.#post({ type: "kubelet-lease", node, renewTime: parseRenewal(lease).renewTime });
     } catch (thrown) {
       if (!this.#isFailing)
         this.#log.warn(
