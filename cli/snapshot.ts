@@ -6,7 +6,7 @@
 import { vipsOfService } from "../controller/allocation/allocations.ts";
 import { isManagedByBerth } from "../controller/plan/plan.ts";
 import { FIELD_MANAGER } from "../controller/rules/other-writers.ts";
-import { type ClusterView, createLeaseExpiryCheck } from "../controller/view/view.ts";
+import { type ClusterView, hasSpeakerLeaseExpired } from "../controller/view/view.ts";
 import type { BGPPeer } from "../lib/model/bgp/peer.ts";
 import { type Service, type ServicePort, serviceKey } from "../lib/model/service.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
@@ -36,6 +36,11 @@ export interface Snapshot extends ClusterView, Backends {
   readonly slices: Backends["slices"];
   /** Undefined if the account may not list them. */
   readonly bgpPeers: readonly BGPPeer[] | undefined;
+  /**
+   * By how much each node's clock is ahead of this machine's. It is missing unless the speaker runs, and 0 if the
+   * difference is too small to be measured.
+   */
+  readonly clockOffsetsMs?: ReadonlyMap<string, number>;
 }
 
 export function endpointsByService({ slices }: Backends): ReadonlyMap<string, ServiceEndpoints> {
@@ -49,14 +54,13 @@ export function endpointsOf(backends: Backends, vip: VirtualIP): AddressEndpoint
 
 /** The nodes as the speakers see them. */
 export function listNodesWithSpeakers(snapshot: Snapshot): readonly ClusterNode[] {
-  const isExpired = createLeaseExpiryCheck(snapshot);
   const speakers = new Map(snapshot.speakers.map((lease) => [lease.node, lease]));
   return snapshot.nodes.map((node) => {
     const lease = speakers.get(node.meta.name);
     // `instance` identifies the speaker process that holds the node's Lease. It is "" once that process has released
     // the Lease.
     const hasSpeaker = lease !== undefined && lease.instance !== "";
-    const speaker = hasSpeaker ? speakerFromLease(lease, isExpired(lease.renewTime)) : undefined;
+    const speaker = hasSpeaker ? speakerFromLease(lease, hasSpeakerLeaseExpired(snapshot, lease.node)) : undefined;
     return { name: node.meta.name, node: toNodeObjectInfo(node), speaker };
   });
 }

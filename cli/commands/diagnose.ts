@@ -3,8 +3,7 @@ import { type Command, Option } from "commander";
 import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
 import { renderFindings } from "../doctor/render.ts";
 import { renderExplanation } from "../explain/render.ts";
-import { readCluster } from "../io/cluster.ts";
-import { withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
+import { observeCluster, withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
 import { readClusterEnvironment } from "../io/environment.ts";
 import { explainSubject } from "../io/explain.ts";
 import { checkReachability } from "../io/reachability.ts";
@@ -29,9 +28,9 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
     .description("Check the cluster for problems, before or after installing Berth")
     .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
     .action(async ({ output }: OutputOptions) => {
-      const { api } = await openSession();
+      const { api, sleep } = await openSession();
       // `true` allows a cluster in which Berth is not installed yet.
-      const cluster = await withEndpointsOnDeadNodes(api, await readCluster(api, true));
+      const cluster = await withEndpointsOnDeadNodes(api, await observeCluster({ api, sleep }, true));
       const environment = await readClusterEnvironment(api);
       const findings = [
         ...runChecks(cluster, environment),

@@ -1,8 +1,7 @@
 /** Declares `kubectl berth status`. */
 import { type Command, Option } from "commander";
 import { buildStatus } from "../../controller/view/status.ts";
-import { readCluster } from "../io/cluster.ts";
-import { withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
+import { observeCluster, withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
 import type { OpenSession } from "../io/session.ts";
 import { colourise, type OutputOptions, printResult } from "../io/terminal.ts";
 import { renderStatus } from "../output/render.ts";
@@ -22,8 +21,8 @@ export function addStatusCommand(program: Command, openSession: OpenSession): vo
       const { output, namespace, allNamespaces } = command.optsWithGlobals<StatusOptions>();
       // Unlike kubectl, ignore the context's namespace: an overview must not hide problems unless asked to.
       const scope = allNamespaces || !namespace ? undefined : namespace;
-      const { api } = await openSession();
-      const snapshot = await withEndpointsOnDeadNodes(api, await readCluster(api));
+      const session = await openSession();
+      const snapshot = await withEndpointsOnDeadNodes(session.api, await observeCluster(session));
       const status = buildStatus(snapshot, scope);
       printResult(output, status, () => renderStatus(status, output === "wide", snapshot.wallMs, colourise));
       if (scope !== undefined && output !== "json" && output !== "yaml" && status.addresses.length === 0)

@@ -18,6 +18,7 @@ import { returnRouteLinks } from "../explain/return-route.ts";
 import { currentWarnings } from "../explain/service.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
+import { checkClocks } from "./clocks.ts";
 import { type Finding, skipped, warning } from "./finding.ts";
 import { checkLayer2GroupSize, checkSpeakers } from "./speakers.ts";
 
@@ -120,6 +121,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
     ...checkBgpPools(snapshot),
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
+    ...checkClocks(snapshot),
     ...checkLayer2GroupSize(snapshot),
     ...checkMarkPods(snapshot),
     ...problems,

@@ -1,6 +1,6 @@
 /** The checks of `kubectl berth doctor` for the speakers, based on their Leases. */
 
-import { createLeaseExpiryCheck } from "../../controller/view/view.ts";
+import { hasSpeakerLeaseExpired } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
@@ -50,8 +50,7 @@ export function checkLayer2GroupSize(snapshot: Snapshot): readonly Finding[] {
 }
 
 function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
-  const isExpired = createLeaseExpiryCheck(snapshot);
-  return snapshot.speakers.filter(({ instance, renewTime }) => instance !== "" && !isExpired(renewTime));
+  return snapshot.speakers.filter(({ instance, node }) => instance !== "" && !hasSpeakerLeaseExpired(snapshot, node));
 }
 
 /** @param bgpOnly The addresses that are not announced in layer 2. */

@@ -58,7 +58,8 @@ const CLUSTER_READ_REMEDY =
 
 /**
  * Throws "not-found" if Berth is not installed. With `allowNotInstalled`, returns a snapshot without pools instead. If
- * a permission is missing, the error's cause is the API server's 403.
+ * a permission is missing, the error's cause is the API server's 403. Every Lease counts as just renewed: use
+ * `observeCluster` to find out what is running.
  */
 export async function readCluster(api: KubeApi, allowNotInstalled = false): Promise<Snapshot> {
   try {
@@ -86,10 +87,8 @@ async function readSnapshot(api: KubeApi, allowNotInstalled: boolean): Promise<S
     listServiceCidrs(api),
     listBgpPeers(api),
   ]);
-  const [pools, vips, services, nodes, namespaces, { namespace, leases }, serviceCidrs, bgpPeers] = await withProgress(
-    "reading the cluster",
-    lists,
-  );
+  const [pools, vips, services, nodes, namespaces, { namespace, leases, leaseView }, serviceCidrs, bgpPeers] =
+    await withProgress("reading the cluster", lists);
   const parsed = {
     pools: pools.flatMap((raw) => parseIPPool(raw) ?? []),
     vips: vips.flatMap((raw) => parseVirtualIP(raw) ?? []),
@@ -120,7 +119,7 @@ async function readSnapshot(api: KubeApi, allowNotInstalled: boolean): Promise<S
     bgpPeers,
     namespace,
     nodes: nodes.flatMap((raw) => parseNode(raw) ?? []),
-    ...parseLeases(leases),
+    ...leaseView,
     /** `readBackends` reads these two, and only for the Services that a command needs. */
     slices: [],
     containerPorts: new Map(),
@@ -133,6 +132,7 @@ function parseLeases(leases: readonly Json[]): LeaseView {
     speakers: leases.flatMap((raw) => parseSpeakerLease(raw) ?? []),
     controller: leases.filter((raw) => parseMeta(raw)?.name === LEADER_LEASE).map(parseLeaderLease)[0],
     wallMs: systemClock.wallMs(),
+    leaseAges: { controller: 0, speakers: new Map() },
   };
 }
 
@@ -193,9 +193,10 @@ export async function readLeaseView(api: KubeApi, namespace: string): Promise<Le
   return parseLeases(await listLeases(api, { namespace }));
 }
 
-async function readLeases(api: KubeApi): Promise<{ readonly namespace: string; readonly leases: readonly Json[] }> {
+async function readLeases(api: KubeApi) {
   const namespace = (await findBerthNamespace(api)) ?? DEFAULT_NAMESPACE;
-  return { namespace, leases: await listLeases(api, { namespace }) };
+  const leases = await listLeases(api, { namespace });
+  return { namespace, leases, leaseView: parseLeases(leases) };
 }
 
 function listLeases(api: KubeApi, scope: { readonly namespace?: string }): Promise<readonly Json[]> {

@@ -4,13 +4,14 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText } from "../../lib/model/virtual-ip.ts";
 import { MAX_NODES_LISTED } from "../output/text.ts";
 import { type Move, planRebalance } from "../rebalance.ts";
-import { readCluster, readSlices } from "./cluster.ts";
+import { readSlices } from "./cluster.ts";
+import { observeCluster } from "./dead-nodes.ts";
 import { moveTo, type WriteSession } from "./speaker-requests.ts";
 import { DRY_RUN_SUFFIXES, type PrintLine, servicesUsing } from "./write-commands.ts";
 
 /** Throws at the first move that fails. The earlier ones stay, so the command can be run again. */
 export async function rebalance(session: WriteSession, printLine: PrintLine): Promise<void> {
-  const cluster = await readCluster(session.api);
+  const cluster = await observeCluster(session);
   const slices = await readSlices(session.api, servicesUsing(cluster, cluster.vips.filter(usesLayer2)));
   const { moves, counts } = planRebalance({ ...cluster, slices });
   if (counts.length === 0) return printLine("Nothing to move: no node announces a layer 2 address");

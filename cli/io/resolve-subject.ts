@@ -2,7 +2,8 @@
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { parseSubject, relatedServices, type Subject } from "../subject.ts";
-import { readBackends, readCluster } from "./cluster.ts";
+import { readBackends } from "./cluster.ts";
+import { observeCluster } from "./dead-nodes.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -10,10 +11,10 @@ import type { Session } from "./session.ts";
  * names (the subject of the command). Throws "not-found" if `text` is neither an existing Service nor a valid address.
  */
 export async function resolveSubject(
-  { api, namespace }: Session,
+  { api, namespace, sleep }: Session,
   text: string,
 ): Promise<{ readonly snapshot: Snapshot; readonly subject: Subject }> {
-  const cluster = await readCluster(api);
+  const cluster = await observeCluster({ api, sleep });
   const subject = parseSubject(text, namespace, cluster.services);
   if (!subject.ok) throw new BerthError("not-found", subject.reason);
   const backends = await readBackends(api, relatedServices(cluster, subject.value));

@@ -13,7 +13,8 @@ import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
 import { MOVE_TO_ANNOTATION, parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { describeSilentSpeaker } from "../explain/holder.ts";
-import { listItems, readCluster, readLeaseView } from "./cluster.ts";
+import { listItems, readLeaseView } from "./cluster.ts";
+import { observeCluster } from "./dead-nodes.ts";
 import { withProgress } from "./progress.ts";
 import type { Session } from "./session.ts";
 
@@ -53,7 +54,9 @@ export async function moveTo(session: WriteSession, { meta, address, holder }: V
     if (await hasMoved()) return;
     const cause = isInterrupted ? "interrupted" : `timed out after ${WAIT_TIMEOUT_MS / 1_000} s`;
     // Only the holder acts on the request.
-    const holderProblem = isInterrupted ? undefined : describeSilentSpeaker(await readCluster(api), holder?.node ?? "");
+    const holderProblem = isInterrupted
+      ? undefined
+      : describeSilentSpeaker(await observeCluster(session), holder?.node ?? "");
     const remedy = holderProblem ?? `To see which nodes are eligible, run: kubectl berth explain ${address}`;
     const message = `the move of ${address} to node "${node}" was cancelled: ${cause}. ${remedy}`;
     throw new BerthError("api-timeout", message);

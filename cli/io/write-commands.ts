@@ -41,6 +41,7 @@ import {
 import type { Snapshot } from "../snapshot.ts";
 import { vipsOfSubject } from "../subject.ts";
 import { readCluster, readSlices } from "./cluster.ts";
+import { observeCluster } from "./dead-nodes.ts";
 import { resolveSubject } from "./resolve-subject.ts";
 import { annotate, moveTo, setDrained, type WriteSession, waitUntil, waitUntilDrained } from "./speaker-requests.ts";
 
@@ -86,7 +87,7 @@ export async function drainNode(session: WriteSession, node: string, printLine: 
     printLine(`The drain does not affect IPPool "${pool}": ${ALLOCATE_ONLY}`);
   if (session.dryRun !== "none") return previewDrain(session, node, printLine);
   if (await waitUntilDrained(session, node, namespace)) return printLine(`node/${node} drained`);
-  const after = await readCluster(session.api);
+  const after = await observeCluster(session);
   const { movable: overdue, immovable } = await classifyAnnounced(session.api, after, node);
   if (overdue.length + immovable.length === 0) return printLine(`node/${node} drained`);
   if (immovable.length > 0)
@@ -98,8 +99,8 @@ export async function drainNode(session: WriteSession, node: string, printLine: 
 }
 
 /** Prints which addresses would leave the node, by ranking the nodes as if it were drained. */
-async function previewDrain({ api, dryRun }: WriteSession, node: string, printLine: PrintLine): Promise<void> {
-  const cluster = await readCluster(api);
+async function previewDrain({ api, sleep, dryRun }: WriteSession, node: string, printLine: PrintLine): Promise<void> {
+  const cluster = await observeCluster({ api, sleep });
   const nodes = cluster.nodes.map((other) => (other.meta.name === node ? asDrained(other) : other));
   const { movable, immovable } = await classifyAnnounced(api, { ...cluster, nodes }, node);
   printLine(`node/${node} drained${DRY_RUN_SUFFIXES[dryRun]}`);

@@ -103,6 +103,7 @@ export class App {
       api,
       watches: this.#watches,
       observedLease: () => this.#leader.observed,
+      renewals: this.#controller.renewals,
       clock,
       random,
       log,

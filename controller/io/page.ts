@@ -13,6 +13,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import type { Leader } from "../leader/leader-loop.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import { Browser } from "../view/browser.ts";
 import { findDeadNodes } from "../view/dead-nodes.ts";
 import { DOCUMENT } from "../view/document.ts";
@@ -30,6 +31,7 @@ export interface PageSource {
   readonly watches: Watches;
   /** Returns the controller's leader election Lease as last seen. `changedMs` is when that Lease last changed. */
   readonly observedLease: () => Leader["observed"];
+  readonly renewals: LeaseTracker;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -127,7 +129,7 @@ function parseReadyEndpoints(raw: Json): ReadyEndpoints | undefined {
 
 /** Returns a string that explains the delay if there is nothing to show yet. */
 function currentPageState(
-  { namespace, watches, observedLease, clock }: PageSource,
+  { namespace, watches, observedLease, renewals, clock }: PageSource,
   moves: readonly TimedMove[],
   listSlices: () => readonly ReadyEndpoints[],
 ): PageState | string {
@@ -135,6 +137,10 @@ function currentPageState(
   if (missing !== "") return `The controller is starting. Waiting for caches to sync: ${missing}.`;
   const { services, vips, pools, nodes, leases } = watches;
   const { lease, changedMs } = observedLease();
+  // Ages count up to the latest renewal of any Lease, and not up to now. Otherwise an API server outage would make
+  // every node look dead.
+  const latestMs = Math.max(changedMs, renewals.latestRenewalMs);
+  const speakerAges = new Map(leases.list().map(({ node }) => [node, latestMs - renewals.renewedMs(node)]));
   const view = {
     namespace,
     services: services.list(),
@@ -147,6 +153,7 @@ function currentPageState(
     /** The pools and allocated addresses, in the form that the controller's allocation code uses. */
     context: buildPlanContext({ ...watches, clock }),
     wallMs: clock.wallMs(),
+    leaseAges: { controller: latestMs - changedMs, speakers: speakerAges },
   };
   const slices = findDeadNodes(view).size === 0 ? [] : listSlices();
   return buildPageState({ ...view, slices }, moves, clock.monotonicMs() - changedMs);

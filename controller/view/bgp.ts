@@ -5,7 +5,7 @@ import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } fr
 import { type AnnouncementMode, announcementMode } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { createLeaseExpiryCheck, type LeaseView } from "./view.ts";
+import { hasSpeakerLeaseExpired, type LeaseView } from "./view.ts";
 
 const MAX_NODES_PER_MESSAGE = 8;
 
@@ -29,10 +29,9 @@ export function usesBgp(mode: AnnouncementMode): boolean {
 
 /** Leaves out the reports in expired Leases. */
 export function listBgpReports(view: LeaseView): readonly NodeReport[] {
-  const isExpired = createLeaseExpiryCheck(view);
-  return view.speakers.flatMap(({ node, meta, instance, renewTime }) => {
+  return view.speakers.flatMap(({ node, meta, instance }) => {
     const report = parseBgpReport(meta.annotations[BGP_ANNOTATION], instance);
-    return report === undefined || isExpired(renewTime) ? [] : [{ ...report, node }];
+    return report === undefined || hasSpeakerLeaseExpired(view, node) ? [] : [{ ...report, node }];
   });
 }
 

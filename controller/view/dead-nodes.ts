@@ -10,7 +10,13 @@ import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { type ClusterView, MAX_LEASE_LAG_MS, newestRenewalMs } from "./view.ts";
+import {
+  type ClusterView,
+  hasActiveController,
+  hasSpeakerLeaseExpired,
+  MISSED_RENEWAL_MS,
+  speakerLeaseAgeMs,
+} from "./view.ts";
 
 /**
  * What shows that a node is dead:
@@ -31,8 +37,8 @@ export interface DeadEndpointsRow {
   readonly advice?: string;
 }
 
-/** A live speaker renews its Lease every 3 s, with 20% jitter. */
-const MISSED_RENEWAL_MS = 4_000;
+/** A kubelet renews its Lease every 10 s. */
+const KUBELET_OVERDUE_MS = 15_000;
 /** Had the kubelet stopped this long ago, the Node would be NotReady. The default grace period is 40 or 50 s. */
 const NOT_READY_AFTER_MS = 120_000;
 /** A holder record's time may be rounded down to the second. */
@@ -54,25 +60,25 @@ export function markPodsForbiddenMessage({ namespace }: ClusterView): string {
 }
 
 /**
- * Returns the Ready nodes that seem dead. Kubernetes itself removes the endpoints of a NotReady node. Leases are compared
- * with the newest one and not with this machine's clock, so that an API server outage makes no node seem dead.
+ * Returns the Ready nodes that seem dead. Kubernetes itself removes the endpoints of a NotReady node. If no Lease at all
+ * is renewed, the fault is more likely the API server's.
  */
 export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvidence> {
-  const newestMs = newestRenewalMs(view);
-  const lagMs = (renewTime: string): number => newestMs - Date.parse(renewTime);
   const speakers = view.speakers.filter(({ instance }) => instance !== "");
-  const running = speakers.filter(({ renewTime }) => lagMs(renewTime) <= MAX_LEASE_LAG_MS);
+  const running = speakers.filter(({ node }) => !hasSpeakerLeaseExpired(view, node));
+  if (running.length === 0 && !hasActiveController(view)) return new Map();
   const reported = new Set(running.flatMap(({ meta, instance }) => readGonePeers(meta.annotations, instance)));
   const readyNodes = new Set(view.nodes.filter(({ ready }) => ready).map(({ meta }) => meta.name));
   const evidenceFor = (lease: SpeakerLease): DeathEvidence | undefined => {
     if (reported.has(lease.node) || precedesFailover(view, lease)) return "probes";
-    if (lagMs(lease.renewTime) <= MAX_LEASE_LAG_MS || isProbedHolder(view, lease, running)) return undefined;
+    if (!hasSpeakerLeaseExpired(view, lease.node) || isProbedHolder(view, lease, running)) return undefined;
     const kubeletRenewTime = view.kubeletRenewTimes?.get(lease.node);
-    if (kubeletRenewTime !== undefined) return lagMs(kubeletRenewTime) > MAX_LEASE_LAG_MS ? "leases" : undefined;
-    return lagMs(lease.renewTime) < NOT_READY_AFTER_MS ? "speaker-lease" : undefined;
+    if (kubeletRenewTime !== undefined) return hasKubeletStopped(view, lease, kubeletRenewTime) ? "leases" : undefined;
+    // A wrong clock can only suppress this warning.
+    return view.wallMs - Date.parse(lease.renewTime) < NOT_READY_AFTER_MS ? "speaker-lease" : undefined;
   };
   const overdue = speakers.filter(
-    ({ node, renewTime }) => readyNodes.has(node) && lagMs(renewTime) > MISSED_RENEWAL_MS,
+    ({ node }) => readyNodes.has(node) && speakerLeaseAgeMs(view, node) > MISSED_RENEWAL_MS,
   );
   return new Map(
     overdue.flatMap((lease) => {
@@ -83,8 +89,18 @@ export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvide
 }
 
 /**
+ * Whether the kubelet stopped together with the speaker whose Lease has expired. Both renewal times come from the same
+ * node's clock. One that looks recent here only delays the warning, since the kubelet's next renewal may not be due yet.
+ */
+function hasKubeletStopped({ wallMs }: ClusterView, { renewTime }: SpeakerLease, kubeletRenewTime: string): boolean {
+  const kubeletMs = Date.parse(kubeletRenewTime);
+  return kubeletMs - Date.parse(renewTime) <= MISSED_RENEWAL_MS && Math.abs(wallMs - kubeletMs) > KUBELET_OVERDUE_MS;
+}
+
+/**
  * Whether an address was taken from a gone node just after this Lease's last renewal. The speakers' reports end soon
- * after the node's addresses have moved, but the holder record stays. It does not name the previous holder.
+ * after the node's addresses have moved, but the holder record stays. It does not name the previous holder, so the two
+ * are matched by time. If the nodes' clocks differ, the match is missed and the weaker evidence remains.
  */
 function precedesFailover({ vips }: ClusterView, { renewTime }: SpeakerLease): boolean {
   return vips.some(({ holder }) => {

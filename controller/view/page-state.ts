@@ -52,9 +52,7 @@ export interface TimedMove extends Move {
 /** `leaseUnchangedMs` is the time since the controller's Lease was last seen to change. */
 export function buildPageState(view: ClusterView, moves: readonly TimedMove[], leaseUnchangedMs: number): PageState {
   const isApiUnresponsive = leaseUnchangedMs > API_UNRESPONSIVE_MS;
-  // Judge the age of the nodes' Leases as of the last change of the controller's Lease. No Lease is renewed during an
-  // API server outage, so by the current time every node would look dead.
-  const status = buildStatus({ ...view, wallMs: view.wallMs - leaseUnchangedMs });
+  const status = buildStatus(view);
   const moved = new Set(
     moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),
   );

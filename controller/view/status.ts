@@ -37,7 +37,7 @@ import {
   usesBgp,
 } from "./bgp.ts";
 import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "./dead-nodes.ts";
-import { type ClusterView, createLeaseExpiryCheck, hasActiveController, noControllerMessage } from "./view.ts";
+import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
 const MAX_NODES_PER_MESSAGE = 8;
@@ -218,8 +218,7 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
 
 /** The Ready nodes whose speaker has neither renewed nor released its Lease. */
 export function listSilentOnReadyNodes(view: ClusterView): readonly string[] {
-  const isExpired = createLeaseExpiryCheck(view);
-  const expired = view.speakers.filter(({ instance, renewTime }) => instance !== "" && isExpired(renewTime));
+  const expired = view.speakers.filter(({ instance, node }) => instance !== "" && hasSpeakerLeaseExpired(view, node));
   const names = new Set(expired.map(({ node }) => node));
   return view.nodes.filter(({ meta, ready }) => ready && names.has(meta.name)).map(({ meta }) => meta.name);
 }
@@ -272,14 +271,13 @@ function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): Poo
 /** `bgpNodes` names each node once for every address that it announces by BGP. */
 function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly NodeRow[] {
   const routesByNode = Map.groupBy(bgpNodes, (name) => name);
-  const isExpired = createLeaseExpiryCheck(view);
   // A speaker that shuts down clears its identity (`instance`) in its Lease, and then counts as missing.
   const speakers = new Map(view.speakers.filter((lease) => lease.instance !== "").map((lease) => [lease.node, lease]));
   const vipsByHolder = Map.groupBy(view.vips, ({ holder }) => holder?.node);
   return view.nodes.map((node) => {
     const { name } = node.meta;
     const lease = speakers.get(name);
-    const speaker = lease === undefined ? "missing" : isExpired(lease.renewTime) ? "silent" : "runs";
+    const speaker = lease === undefined ? "missing" : hasSpeakerLeaseExpired(view, name) ? "silent" : "runs";
     const notes = [...nodeNotes(node), ...(lease === undefined ? [] : PROXY_NOTES[readProxyState(lease)])];
     const bgpRoutes = routesByNode.get(name)?.length ?? 0;
     return { name, speaker, holds: vipsByHolder.get(name)?.length ?? 0, bgpRoutes, notes };

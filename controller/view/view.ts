@@ -5,7 +5,7 @@
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
-import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { LeaderLease } from "../leader/leader.ts";
 import type { PlanContext } from "../plan/problems.ts";
@@ -31,6 +31,7 @@ export interface ClusterView {
   readonly context: PlanContext;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly wallMs: number;
+  readonly leaseAges: LeaseAges;
   /** The EndpointSlices that were read. They are needed only while a node seems dead. */
   readonly slices?: readonly ReadyEndpoints[];
   /** When each node's kubelet last renewed its Lease, if that was read. */
@@ -44,35 +45,32 @@ export interface ReadyEndpoints {
   readonly ready: readonly string[];
 }
 
-export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs">;
-
-/** How far a live Lease may lag behind the newest one. Speakers renew theirs every 3 s. */
-export const MAX_LEASE_LAG_MS = 15_000;
-/** How far this machine's clock may be off. */
-const MAX_CLOCK_SKEW_MS = 60_000;
-
 /**
- * Returns a test for whether a Lease has expired: its renewal time lags well behind the newest Lease, or far behind
- * this machine's clock.
+ * For how many milliseconds the observer has seen no renewal of each Lease. A Lease's `renewTime` cannot tell this,
+ * because it comes from another machine's clock.
  */
-export function createLeaseExpiryCheck(view: LeaseView): (renewTime: string) => boolean {
-  const newest = newestRenewalMs(view);
-  return (renewTime) => {
-    const renewed = Date.parse(renewTime);
-    return Number.isNaN(renewed) || newest - renewed > MAX_LEASE_LAG_MS || view.wallMs - renewed > MAX_CLOCK_SKEW_MS;
-  };
+export interface LeaseAges {
+  readonly controller: number;
+  /** By node. A missing entry means 0. */
+  readonly speakers: ReadonlyMap<string, number>;
 }
 
-/** The time of the latest renewal of any of Berth's Leases, or -Infinity if there is none. */
-export function newestRenewalMs({ speakers, controller }: LeaseView): number {
-  const times = [...speakers.map((speaker) => speaker.renewTime), controller?.renewTime ?? ""].map(Date.parse);
-  return Math.max(...times.filter((time) => !Number.isNaN(time)));
+export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs" | "leaseAges">;
+
+/** Speakers renew their Leases every 3 s, with 20% jitter, and the controller every 2 s. */
+export const MISSED_RENEWAL_MS = 4_000;
+
+export function speakerLeaseAgeMs({ leaseAges }: LeaseView, node: string): number {
+  return leaseAges.speakers.get(node) ?? 0;
+}
+
+export function hasSpeakerLeaseExpired(view: LeaseView, node: string): boolean {
+  return speakerLeaseAgeMs(view, node) >= LEASE_EXPIRY_MS;
 }
 
 /** Whether a controller is the leader. Without one, no Service gets an address. */
-export function hasActiveController(view: ClusterView): boolean {
-  const { controller } = view;
-  return controller !== undefined && controller.holder !== "" && !createLeaseExpiryCheck(view)(controller.renewTime);
+export function hasActiveController({ controller, leaseAges }: LeaseView): boolean {
+  return controller !== undefined && controller.holder !== "" && leaseAges.controller < LEASE_EXPIRY_MS;
 }
 
 export function noControllerMessage({ namespace }: ClusterView): string {

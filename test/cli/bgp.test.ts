@@ -4,7 +4,6 @@ import { runChecks } from "../../cli/doctor/checks.ts";
 import { chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
 import { explainFromNamespace } from "../../cli/explain/namespace-view.ts";
 import { renderExplanation } from "../../cli/explain/render.ts";
-import { readCluster } from "../../cli/io/cluster.ts";
 import { explainSubject } from "../../cli/io/explain.ts";
 import type { WriteSession } from "../../cli/io/speaker-requests.ts";
 import { drainNode, moveAddresses } from "../../cli/io/write-commands.ts";
@@ -24,6 +23,7 @@ import {
   HEALTHY_CLUSTER,
   type Lists,
   node,
+  observe,
   pool,
   service,
   slice,
@@ -95,7 +95,7 @@ function sessionFor(changes: Lists, later: Lists = {}): WriteSession {
   };
 }
 
-const read = (changes: Lists) => readCluster(sessionFor(changes).api);
+const read = (changes: Lists) => observe(sessionFor(changes).api);
 const plain = (_colour: string, text: string) => text;
 
 describe("status", () => {

@@ -1,5 +1,6 @@
 /** Fixtures for a small cluster: raw API objects, loaded with the CLI's own reader. */
-import { readBackends, readCluster } from "../../cli/io/cluster.ts";
+import { readBackends } from "../../cli/io/cluster.ts";
+import { observeCluster } from "../../cli/io/dead-nodes.ts";
 import type { Snapshot } from "../../cli/snapshot.ts";
 import { parseSubject, relatedServices } from "../../cli/subject.ts";
 import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
@@ -22,10 +23,17 @@ export function fakeApiFor(lists: Lists): KubeApi {
   return { get, create: never, replace: never, patch: never, delete: never, watch, closeConnections: () => undefined };
 }
 
+export const noSleep = async (): Promise<void> => undefined;
+
+/** Reads the cluster and finds the expired Leases, without really waiting. */
+export function observe(api: KubeApi, allowNotInstalled = false): Promise<Snapshot> {
+  return observeCluster({ api, sleep: noSleep }, allowNotInstalled);
+}
+
 /** Resolves `subject` and reads the cluster as the CLI would for it. */
 export async function loadSubject(lists: Lists, subject: string) {
   const api = fakeApiFor(lists);
-  const cluster = await readCluster(api);
+  const cluster = await observe(api);
   const found = parseSubject(subject, "default", cluster.services);
   if (!found.ok) throw new Error(found.reason);
   const snapshot: Snapshot = { ...cluster, ...(await readBackends(api, relatedServices(cluster, found.value))) };
@@ -109,8 +117,20 @@ export const pod = (...ports: readonly Json[]): Json => ({
   spec: { containers: [{ ports }] },
 });
 
-/** Evaluated when a Lease is read, because a test may run minutes after its tables were built. */
-const now = (agoMs = 0): string => new Date(Date.now() - agoMs).toISOString();
+/**
+ * A Lease that is always fresh, or that was last renewed `agoMs` before it is first read. The time is taken then,
+ * because a test may run minutes after its tables were built.
+ */
+function leaseSpec(holderIdentity: string, agoMs: number): Json {
+  let renewedMs: number | undefined;
+  return {
+    holderIdentity,
+    get renewTime() {
+      renewedMs ??= Date.now() - agoMs;
+      return new Date(agoMs === 0 ? Date.now() : renewedMs).toISOString();
+    },
+  };
+}
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -127,23 +147,13 @@ export function speaker(name: string, agoMs = 0, annotations: Readonly<Record<st
       name: `berth-speaker-${name}`,
       annotations: { "berth.dev/interfaces": JSON.stringify(facts), ...annotations },
     },
-    spec: {
-      holderIdentity: `${name}/1`,
-      get renewTime() {
-        return now(agoMs);
-      },
-    },
+    spec: leaseSpec(`${name}/1`, agoMs),
   };
 }
 
 export const controller = (agoMs = 0): Json => ({
   metadata: { name: "berth-controller", labels: { "berth.dev/component": "controller" } },
-  spec: {
-    holderIdentity: "c/1",
-    get renewTime() {
-      return now(agoMs);
-    },
-  },
+  spec: leaseSpec("c/1", agoMs),
 });
 
 /** A healthy cluster with two nodes and one pool. */

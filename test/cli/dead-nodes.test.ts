@@ -16,6 +16,8 @@ import {
   HEALTHY_CLUSTER,
   type Lists,
   node,
+  noSleep,
+  observe,
   type ServiceParts,
   service,
   slice,
@@ -66,12 +68,16 @@ function apiFor({ silentMs = 5_000, kubeletSilentMs, n1, failoverAgoMs, markPods
   return { ...api, get };
 }
 
-const read = async (api: KubeApi) => withEndpointsOnDeadNodes(api, await readCluster(api));
+const read = async (api: KubeApi) => withEndpointsOnDeadNodes(api, await observe(api));
 const status = async (situation: Situation, namespace?: string) =>
   buildStatus(await read(apiFor(situation)), namespace);
 const explain = (situation: Situation, subject = "svc/web") =>
-  explainSubject({ api: apiFor(situation), namespace: "default" } as Session, subject);
+  explainSubject(
+    { api: apiFor(situation), namespace: "default", sleep: noSleep as Session["sleep"] } as Session,
+    subject,
+  );
 
+const SPEAKER_SILENT = expect.stringContaining("The speaker on n2 is not renewing its Lease");
 const REPORTED: Situation = { n1: gone("n1", "n2") };
 const EXPIRED: Situation = { silentMs: 20_000, kubeletSilentMs: 20_000 };
 const HELD_BY_N2: Lists = { virtualips: [vip("10.0.0.10", "web", { holder: "n2" })] };
@@ -80,6 +86,7 @@ test.each<readonly [string, Situation, string]>([
   ["a speaker reports it gone", REPORTED, "probes"],
   ["the report has ended, but an address failed over after its last renewal", { failoverAgoMs: 3_000 }, "probes"],
   ["its speaker's and its kubelet's Lease have expired", EXPIRED, "leases"],
+  ["both have expired, by a clock that is ahead", { silentMs: -60_000, kubeletSilentMs: -60_000 }, "leases"],
   ["it is a holder that no speaker can probe", { ...EXPIRED, n1: segment("n0"), lists: HELD_BY_N2 }, "leases"],
   ["its speaker's Lease has expired and its kubelet's is not readable", { silentMs: 20_000 }, "speaker-lease"],
 ])("a node seems dead if %s", async (_, situation, evidence) => {
@@ -93,13 +100,17 @@ test.each<readonly [string, Situation, string]>([
 
 test.each<readonly [string, Situation]>([
   ["the node is reported gone but renews its Lease", { ...REPORTED, silentMs: 3_000 }],
-  ["a renewal is merely late", { silentMs: 8_000 }],
-  ["an earlier speaker process wrote the report", { n1: gone("old", "n2") }],
+  ["only the speaker's Lease has expired, and the kubelet's is not due", { silentMs: 10_000, kubeletSilentMs: 9_000 }],
+  ["the kubelet outlived the speaker, by a clock that is behind", { silentMs: 90_000, kubeletSilentMs: 60_000 }],
+  ["an earlier speaker process wrote the report", { n1: gone("old", "n2"), kubeletSilentMs: 0 }],
   [
     "the reporter's own Lease has expired",
-    { lists: { leases: [speaker("n3", 60_000, gone("n3", "n2")), speaker("n2", 5_000), controller()] } },
+    {
+      lists: { leases: [speaker("n3", 60_000, gone("n3", "n2")), speaker("n2", 5_000), controller()] },
+      kubeletSilentMs: 0,
+    },
   ],
-  ["the node renewed after the failover", { failoverAgoMs: 8_000 }],
+  ["the node renewed after the failover", { failoverAgoMs: 8_000, kubeletSilentMs: 0 }],
   ["the failover came long after the speaker stopped", { silentMs: 60_000, kubeletSilentMs: 0, failoverAgoMs: 0 }],
   ["the kubelet renews its Lease", { silentMs: 20_000, kubeletSilentMs: 9_000 }],
   ["the Node is still Ready minutes after its speaker stopped", { silentMs: 180_000 }],
@@ -125,7 +136,10 @@ test.each<readonly [string, Situation, RegExp]>([
   ["is on but the Service opts out", { markPods: "true", lists: OPTED_OUT }, /opts out.*remove its annotation/],
   ["cannot help", { lists: { endpointslices: [slice("web", "n2")] } }, /all connections fail.*on several nodes$/],
 ])("the remedy fits if the setting %s", async (_, situation, remedy) => {
-  expect((await status({ ...REPORTED, ...situation })).problems).toEqual([expect.stringMatching(remedy)]);
+  expect((await status({ ...REPORTED, ...situation })).problems).toEqual([
+    expect.stringMatching(remedy),
+    SPEAKER_SILENT,
+  ]);
   expect((await explain({ ...REPORTED, ...situation })).conclusion).toMatch(remedy);
 });
 
@@ -138,7 +152,10 @@ test.each(["svc/web", "10.0.0.10"])("explain %s fails the check of the endpoints
 
 test("with externalTrafficPolicy Local, the endpoints are named but are no problem", async () => {
   const situation = { ...REPORTED, lists: { services: [web({ spec: { externalTrafficPolicy: "Local" } })] } };
-  expect(await status(situation)).toMatchObject({ problems: [], endpointsOnDeadNodes: [{ nodes: ["n2"] }] });
+  expect(await status(situation)).toMatchObject({
+    problems: [SPEAKER_SILENT],
+    endpointsOnDeadNodes: [{ nodes: ["n2"] }],
+  });
   const { links, conclusion } = await explain(situation);
   expect(links.flatMap(({ lines }) => lines)).toContain("but n2 seems dead (no reply to probes)");
   expect(conclusion).toMatch(/^No problems found/);
@@ -152,8 +169,9 @@ test("status gives Services with the same problem one line, and respects the nam
   };
   expect((await status({ ...REPORTED, lists })).problems).toEqual([
     expect.stringMatching(/^Ready endpoints of default\/web, default\/api still get traffic, but n2 seems dead/),
+    SPEAKER_SILENT,
   ]);
-  expect((await status({ ...REPORTED, lists }, "shop")).problems).toEqual([]);
+  expect((await status({ ...REPORTED, lists }, "shop")).problems).toEqual([SPEAKER_SILENT]);
 });
 
 test("in a healthy cluster, status reads neither EndpointSlices nor the kubelets' Leases", async () => {
@@ -180,7 +198,7 @@ describe("doctor", () => {
   });
 
   test("reports the endpoints, and gives them as the cause of a failed connection", async () => {
-    expect(await complaints(REPORTED)).toEqual([expect.stringContaining("n2 seems dead")]);
+    expect(await complaints(REPORTED)).toEqual([expect.stringContaining("n2 seems dead"), SPEAKER_SILENT]);
     const snapshot = await read(apiFor(REPORTED));
     const attempt = { outcome: "timed-out", text: "timed out" } as const;
     const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));

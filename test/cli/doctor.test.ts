@@ -6,7 +6,17 @@ import { readCluster } from "../../cli/io/cluster.ts";
 import { readClusterEnvironment } from "../../cli/io/environment.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
-import { controller, fakeApiFor, HEALTHY_CLUSTER, type Lists, node, pool, service, speaker } from "./cluster.ts";
+import {
+  controller,
+  fakeApiFor,
+  HEALTHY_CLUSTER,
+  type Lists,
+  node,
+  observe,
+  pool,
+  service,
+  speaker,
+} from "./cluster.ts";
 
 const running = (name: string, image = "", env: readonly string[] = []) => ({
   daemonSets: [{ name, images: [image], env }],
@@ -193,7 +203,7 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>]>([
   ["The Kubernetes version was not checked", {}, { version: "" }],
   ["Berth is not installed yet", {}, { isInstalled: false }],
 ])("marks as skipped: %s", async (text, lists, around) => {
-  const snapshot = await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...lists }));
+  const snapshot = await observe(fakeApiFor({ ...HEALTHY_CLUSTER, ...lists }));
   const message = expect.stringContaining(text);
   expect(runChecks(snapshot, { ...AROUND, ...around })).toContainEqual({ isGood: true, isSkipped: true, message });
 });

@@ -2,8 +2,10 @@
 import type { AddressInfo } from "node:net";
 import { startPage } from "../../../controller/io/page.ts";
 import { createWatches } from "../../../controller/io/watches.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import type { WatchHandlers } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
+import { nodeOfLeaseKey } from "../../../lib/model/speaker-lease.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
@@ -15,6 +17,8 @@ export interface ServedPage {
   change(resource: string, object: Json): void;
   /** Simulates `ms` milliseconds without any update from the API server. */
   simulateApiOutage(ms: number): void;
+  /** Simulates `ms` milliseconds in which only the controller renews its Lease. */
+  advance(ms: number): void;
   close(): void;
 }
 
@@ -39,14 +43,19 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
     info: (what: object) => "listens" in what && onListening(what.listens as AddressInfo),
   };
   const nothing = () => undefined;
-  const handlers = { onService: nothing, onPool: nothing, onNamespace: nothing, onNode: nothing, onLease: nothing };
+  const handlers = { onService: nothing, onPool: nothing, onNamespace: nothing, onNode: nothing };
+  const renewals = new LeaseTracker();
+  let skippedMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
+  const onLease = (key: string) =>
+    void renewals.observe(nodeOfLeaseKey(key) ?? "", watches.leases.get(key), clock.monotonicMs());
   const onVip = (name: string) => page.onVip(name);
-  const deps = { clock: systemClock, random: systemRandom, log: silentLogger };
+  const deps = { clock, random: systemRandom, log: silentLogger };
   const api = { ...fakeApiFor(lists), watch };
   const watches = createWatches(
     api,
     "berth-system",
-    { ...handlers, onServiceCidr: nothing, onBgpPeer: nothing, onVip, onSynced },
+    { ...handlers, onServiceCidr: nothing, onBgpPeer: nothing, onLease, onVip, onSynced },
     deps,
     true,
   );
@@ -54,9 +63,18 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
   const seen = () => {
     const renewTime = new Date(systemClock.wallMs() - silentMs).toISOString();
     const lease = { resourceVersion: "1", holder: "c/1", transitions: 0, renewTime };
-    return { lease, changedMs: systemClock.monotonicMs() - silentMs };
+    return { lease, changedMs: clock.monotonicMs() - silentMs };
   };
-  const page = startPage({ ...deps, namespace: "berth-system", api, watches, observedLease: seen, log, port: 0 });
+  const page = startPage({
+    ...deps,
+    namespace: "berth-system",
+    api,
+    watches,
+    observedLease: seen,
+    renewals,
+    log,
+    port: 0,
+  });
   watches.start();
   await synced;
   page.onSynced();
@@ -71,6 +89,10 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
     },
     simulateApiOutage: (ms) => {
       silentMs = ms;
+      skippedMs += ms;
+    },
+    advance: (ms) => {
+      skippedMs += ms;
     },
     close: () => {
       watches.stop();

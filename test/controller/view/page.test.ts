@@ -65,9 +65,19 @@ test("lists a move and highlights its address, and ignores other changes", async
 
 test("names the ready endpoints on a node that seems dead, once it has listed them", async () => {
   const report = { "berth.dev/gone-peers": JSON.stringify({ instance: "n1/1", nodes: ["n2"] }) };
-  shown = await servePage({ ...HEALTHY_CLUSTER, leases: [speaker("n1", 0, report), speaker("n2", 8_000)] });
+  shown = await servePage({ ...HEALTHY_CLUSTER, leases: [speaker("n1", 0, report), speaker("n2")] });
+  shown.advance(8_000);
   await stateOf(shown);
   expect((await stateOf(shown)).problems).toContainEqual(expect.stringMatching(/default\/web.*n2 seems dead/));
+});
+
+test.each([-300_000, 300_000])("judges a speaker whose clock is %i ms behind by its renewals", async (skewMs) => {
+  shown = await servePage({ ...HEALTHY_CLUSTER, leases: [speaker("n1", skewMs), speaker("n2", skewMs)] });
+  shown.advance(20_000);
+  shown.change("leases", speaker("n1", skewMs - 20_000));
+  const { nodes, problems } = await stateOf(shown);
+  expect(nodes.map(({ speaker }) => speaker)).toEqual(["runs", "silent"]);
+  expect(JSON.stringify(problems)).not.toContain("No controller");
 });
 
 test("has words for every reason that a speaker writes", () => {
@@ -79,8 +89,6 @@ test("has words for every reason that a speaker writes", () => {
 test("shows no node as dead while the API server is unresponsive", async () => {
   shown = await servePage(HEALTHY_CLUSTER);
   shown.simulateApiOutage(300_000);
-  const old = [speaker("n1", 300_000), speaker("n2", 300_000)];
-  for (const lease of old) shown.change("leases", lease);
   expect((await stateOf(shown)).problems).toEqual([
     "The controller cannot reach the API server. This page may be out of date",
   ]);
