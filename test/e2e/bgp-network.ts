@@ -5,7 +5,7 @@
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { readPage } from "../docs/tables.ts";
-import { Router, type RouterKind } from "../lab/addons/routers.ts";
+import { type ForwardingRouterKind, Router } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
@@ -34,13 +34,13 @@ export function bgpPeer(name: string, spec: object): object {
 
 export interface BgpOverrides {
   /** Edits a router's configuration from the page. */
-  readonly config?: (text: string, kind: RouterKind) => string;
+  readonly config?: (text: string, kind: ForwardingRouterKind) => string;
   /** Further spec fields for the BGPPeers "router" (FRR) and "bird". */
   readonly peers?: { readonly router?: object; readonly bird?: object };
 }
 
 export class BgpNetwork {
-  readonly #routers = new Map<RouterKind, Router>();
+  readonly #routers = new Map<ForwardingRouterKind, Router>();
   #overrides: BgpOverrides = {};
   readonly #berth: Berth;
   readonly #lab: Lab;
@@ -64,7 +64,7 @@ export class BgpNetwork {
     await this.#berth.apply({ ...router, spec: { ...router.spec, ...overrides.peers?.router } }, pool, bird);
   }
 
-  async #startRouter(kind: RouterKind): Promise<void> {
+  async #startRouter(kind: ForwardingRouterKind): Promise<void> {
     const { name, namespace } = this.#lab.host(ROUTER_HOSTS[kind]);
     const spawn = (argv: readonly string[]) => this.#lab.spawn(name, argv);
     const config = this.#overrides.config?.(documented(kind), kind) ?? documented(kind);
@@ -72,14 +72,14 @@ export class BgpNetwork {
   }
 
   /** The running router. A restart replaces it. */
-  router(kind: RouterKind): Router {
+  router(kind: ForwardingRouterKind): Router {
     const router = this.#routers.get(kind);
     if (router === undefined) throw new Error(`the router ${kind} is not running`);
     return router;
   }
 
   /** Stops a router, runs `whileStopped`, and starts it again. Its count of session drops starts again at 0. */
-  async restartRouter(kind: RouterKind, whileStopped?: () => Promise<unknown>): Promise<void> {
+  async restartRouter(kind: ForwardingRouterKind, whileStopped?: () => Promise<unknown>): Promise<void> {
     await this.router(kind).stop();
     try {
       await whileStopped?.();
@@ -135,7 +135,7 @@ export class BgpNetwork {
   async routeChanges(
     addresses: readonly string[],
     change: () => Promise<unknown>,
-  ): Promise<Record<RouterKind, readonly string[]>> {
+  ): Promise<Record<ForwardingRouterKind, readonly string[]>> {
     const monitor = (host: string) => this.#lab.spawn(host, ["ip", "-oneline", "monitor", "route"]);
     const [frr, bird] = [monitor(ROUTER_HOSTS.frr), monitor(ROUTER_HOSTS.bird)];
     try {

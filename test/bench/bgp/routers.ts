@@ -1,5 +1,5 @@
 /** The benchmarks' routers: FRR on the nodes' default gateway and BIRD on c2, with the client "remote" behind both. */
-import { Router, type RouterKind } from "../../lab/addons/routers.ts";
+import { type ForwardingRouterKind, Router } from "../../lab/addons/routers.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { createRemoteSegment } from "../../lab/network/remote-segment.ts";
 import type { Spawned } from "../../lab/network/spawned.ts";
@@ -79,7 +79,7 @@ export class MonitoredRouter {
   }
 
   async sessionsUp(protocol: "bgp" | "bfd"): Promise<number> {
-    const [command, pattern] = SESSION_QUERIES[this.router.kind][protocol];
+    const [command, pattern] = SESSION_QUERIES[this.router.kind === "frr" ? "frr" : "bird"][protocol];
     return (await this.router.command(command)).match(pattern)?.length ?? 0;
   }
 
@@ -93,7 +93,7 @@ export function createClientSegment(lab: Lab): Promise<void> {
   return createRemoteSegment(Object.values(ROUTER_HOSTS).map((name) => lab.host(name)));
 }
 
-export async function startRouter(lab: Lab, kind: RouterKind): Promise<MonitoredRouter> {
+export async function startRouter(lab: Lab, kind: ForwardingRouterKind): Promise<MonitoredRouter> {
   const { name, namespace } = lab.host(ROUTER_HOSTS[kind]);
   const spawn = (argv: readonly string[]) => lab.spawn(name, argv);
   const router = await Router.start({ kind, namespace, config: ROUTER_CONFIGS[kind], spawn });

@@ -1,6 +1,6 @@
 /** BFD against FRR and BIRD. Each test has its own router and namespaces, and several run at once. Needs root. */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
-import type { RouterKind } from "../../lab/addons/routers.ts";
+import type { ForwardingRouterKind } from "../../lab/addons/routers.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { BfdNetwork, type BfdProcess } from "./bfd-harness.ts";
@@ -21,7 +21,7 @@ interface Peering {
   readonly isMultihop?: boolean;
 }
 
-const CONFIGS: Readonly<Record<RouterKind, (peering: Peering) => string>> = {
+const CONFIGS: Readonly<Record<ForwardingRouterKind, (peering: Peering) => string>> = {
   frr: ({ neighbour, isMultihop }) => `
 router bgp 64500
  no bgp ebgp-requires-policy
@@ -58,7 +58,7 @@ afterAll(async () => {
   removeNamespaces();
 });
 
-async function setUp(kind: RouterKind, peering: Peering = {}) {
+async function setUp(kind: ForwardingRouterKind, peering: Peering = {}) {
   const network = new BfdNetwork();
   networks.push(network);
   run(`ip -n ${network.routerNamespace} addr add 198.51.100.9/32 dev lo`);

@@ -1,6 +1,6 @@
 /** A node and a real router in namespaces of their own, so that tests can run at once. */
 import { expect } from "@jest/globals";
-import { Router, type RouterKind } from "../../lab/addons/routers.ts";
+import { Router, type RouterKind, type RouterPeering, routerConfig } from "../../lab/addons/routers.ts";
 import { EngineProcess, eventually } from "./bgp-harness.ts";
 import { addAddresses, removeNamespaces, run } from "./namespaces.ts";
 
@@ -9,40 +9,18 @@ export const VIP4 = "203.0.113.1";
 export const VIP6 = "2001:db8:f::1";
 export const ROUTES = { [VIP4]: ["192.0.2.1"], [VIP6]: ["2001:db8::1"] };
 
-interface Peering {
-  readonly asn: number;
-  readonly localAsn: number;
-  /** The node's address. */
-  readonly neighbour: string;
-  /** Additional statements for the neighbour. */
-  readonly frr?: readonly string[];
-  readonly bird?: string;
-  readonly isMultihop?: true;
-}
+export const EBGP: RouterPeering = {
+  asn: 64_500,
+  routerId: ROUTER4,
+  localAsn: 64_512,
+  neighbours: ["192.0.2.1"],
+};
 
-export const EBGP: Peering = { asn: 64_500, localAsn: 64_512, neighbour: "192.0.2.1" };
-
-export const CONFIGS: Readonly<Record<RouterKind, (peering: Peering) => string>> = {
-  frr: ({ asn, localAsn, neighbour, frr = [], isMultihop }) => `
-router bgp ${asn}
- bgp router-id ${ROUTER4}
- no bgp ebgp-requires-policy
- neighbor ${neighbour} remote-as ${localAsn}
- ${[...frr, ...(isMultihop ? ["ebgp-multihop 2"] : [])].map((statement) => `neighbor ${neighbour} ${statement}`).join("\n ")}
- address-family ipv6 unicast
-  neighbor ${neighbour} activate
-`,
-  bird: ({ asn, localAsn, neighbour, bird = "", isMultihop }) => `
-router id ${ROUTER4};
-protocol device {}
-protocol kernel { ipv4 { export all; }; }
-protocol kernel { ipv6 { export all; }; }
-protocol bgp node {
-  local as ${asn}; neighbor ${neighbour} as ${localAsn}; ${isMultihop ? "multihop" : "direct"}; passive; ${bird}
-  ipv4 { import all; export none; };
-  ipv6 { import all; export none; };
-}
-`,
+const SHOW_ROUTE: Readonly<Record<RouterKind, (address: string, family: string, length: number) => string>> = {
+  frr: (address, family) => `show bgp ${family} ${address}`,
+  bird: (address, _, length) => `show route all ${address}/${length}`,
+  gobgp: (address, family) => `global rib -a ${family} ${address}`,
+  openbgpd: (address) => `show rib detail ${address}`,
 };
 
 const cleanups: (() => Promise<void>)[] = [];
@@ -81,8 +59,8 @@ export function createLink({ isNumbered = true } = {}) {
   return { node, namespace };
 }
 
-export function setUp(kind: RouterKind, peering: Peering) {
-  return startRouter(kind, CONFIGS[kind](peering), createLink());
+export function setUp(kind: RouterKind, peering: RouterPeering) {
+  return startRouter(kind, routerConfig(kind, peering), createLink());
 }
 
 /** @param namespace The router's namespace. */
@@ -103,8 +81,8 @@ export async function startRouter(
   const expectRoutes = (routes: Record<string, readonly string[]>) =>
     eventually(async () => expect(await router.routes()).toEqual(routes), 12_000);
   const showRoute = (address = VIP4) => {
-    const [family, length] = address.includes(":") ? ["ipv6", 128] : ["ipv4", 32];
-    return router.command(kind === "frr" ? `show bgp ${family} ${address}` : `show route all ${address}/${length}`);
+    const [family, length] = address.includes(":") ? (["ipv6", 128] as const) : (["ipv4", 32] as const);
+    return router.command(SHOW_ROUTE[kind](address, family, length));
   };
   return { router, startEngine, expectRoutes, showRoute };
 }

@@ -1,10 +1,10 @@
-/** How the BGP engine reaches FRR and BIRD: passwords, source addresses, several hops and unnumbered links. Needs root. */
+/** How the BGP engine reaches real routers: passwords, source addresses, several hops and unnumbered links. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
 import type { LinkRouters } from "../../../speaker/bgp/sessions.ts";
+import { ROUTER_KINDS, routerConfig } from "../../lab/addons/routers.ts";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { eventually } from "./bgp-harness.ts";
 import {
-  CONFIGS,
   createLink,
   createNamespace,
   EBGP,
@@ -23,12 +23,10 @@ jest.setTimeout(120_000);
 beforeAll(requireRoot);
 afterAll(tearDown);
 
-const KINDS = ["frr", "bird"] as const;
 /** Enough for the engine to start and to retry on a busy machine. */
 const SLOW_MS = 30_000;
 /** As long as Linux allows. */
 const PASSWORD = "s3cret".padEnd(80, "x");
-const WITH_PASSWORD = { frr: [`password ${PASSWORD}`], bird: `password "${PASSWORD}";` };
 
 const UNNUMBERED = {
   frr: `
@@ -55,7 +53,7 @@ protocol bgp {
 };
 
 test.concurrent("tells password mistakes apart, and opens no session without the password", async () => {
-  const { router, startEngine } = await setUp("frr", { ...EBGP, ...WITH_PASSWORD });
+  const { router, startEngine } = await setUp("frr", { ...EBGP, password: PASSWORD });
   await router.command("configure\nrouter bgp\nneighbor 2001:db8::1 remote-as 64512");
   const engine = await startEngine();
   const configs = [
@@ -73,43 +71,46 @@ test.concurrent("tells password mistakes apart, and opens no session without the
   expect(JSON.stringify(engine.messages)).not.toContain("s3cret");
 });
 
-test.concurrent.each(KINDS)("%s is found on an unnumbered link, and gets link-local next hops", async (kind) => {
-  const link = createLink({ isNumbered: false });
-  run(`ip netns exec ${link.namespace} sysctl -qw net.ipv6.conf.all.forwarding=1`);
-  const { router, startEngine, expectRoutes } = await startRouter(kind, UNNUMBERED[kind], link);
-  const agent = "test/speaker/network/fixtures/router-discovery-agent.ts";
-  const discovery = new NamespaceProcess<Record<string, LinkRouters>>(link.node, agent, ["to_router", "eth7"], true);
-  const address = "fe80::9%to_router";
-  const expectFound = (addresses: readonly string[]) =>
-    eventually(() => {
-      expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
-    }, SLOW_MS);
-  try {
-    const engine = await startEngine();
-    await expectFound([address]);
-    engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
-    await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
-    await expectRoutes({ [VIP4]: ["fe80::1"], [VIP6]: ["fe80::1"] });
+test.concurrent.each(["frr", "bird"] as const)(
+  "%s is found on an unnumbered link, and gets link-local next hops",
+  async (kind) => {
+    const link = createLink({ isNumbered: false });
+    run(`ip netns exec ${link.namespace} sysctl -qw net.ipv6.conf.all.forwarding=1`);
+    const { router, startEngine, expectRoutes } = await startRouter(kind, UNNUMBERED[kind], link);
+    const agent = "test/speaker/network/fixtures/router-discovery-agent.ts";
+    const discovery = new NamespaceProcess<Record<string, LinkRouters>>(link.node, agent, ["to_router", "eth7"], true);
+    const address = "fe80::9%to_router";
+    const expectFound = (addresses: readonly string[]) =>
+      eventually(() => {
+        expect(discovery.messages.at(-1)).toMatchObject({ to_router: { addresses }, eth7: { state: "unusable" } });
+      }, SLOW_MS);
+    try {
+      const engine = await startEngine();
+      await expectFound([address]);
+      engine.configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+      await eventually(() => expect(engine.sessions).toMatchObject([{ isEstablished: true }]), SLOW_MS);
+      await expectRoutes({ [VIP4]: ["fe80::1"], [VIP6]: ["fe80::1"] });
 
-    // An IPv4 address, if the interface has one, remains the next hop of IPv4 routes.
-    run(`ip -n ${link.namespace} addr add ${ROUTER4}/24 dev eth0`);
-    run(`ip -n ${link.node} addr add 192.0.2.1/24 dev to_router`);
-    await eventually(async () => expect(await router.nextHops(VIP4)).toEqual(["192.0.2.1"]), SLOW_MS);
+      // An IPv4 address, if the interface has one, remains the next hop of IPv4 routes.
+      run(`ip -n ${link.namespace} addr add ${ROUTER4}/24 dev eth0`);
+      run(`ip -n ${link.node} addr add 192.0.2.1/24 dev to_router`);
+      await eventually(async () => expect(await router.nextHops(VIP4)).toEqual(["192.0.2.1"]), SLOW_MS);
 
-    // A silent router is kept while its session is established, and forgotten otherwise.
-    run(`ip -n ${link.namespace} addr del fe80::9/64 dev eth0`);
-    const { length } = discovery.messages;
-    for (let count = 0; count < 10; count++) discovery.send(JSON.stringify([{ address, isEstablished: true }]));
-    await eventually(() => expect(discovery.messages.length).toBeGreaterThanOrEqual(length + 10));
-    await expectFound([address]);
-    for (let count = 0; count < 10; count++) discovery.send("[]");
-    await expectFound([]);
-  } finally {
-    await discovery.end();
-  }
-});
+      // A silent router is kept while its session is established, and forgotten otherwise.
+      run(`ip -n ${link.namespace} addr del fe80::9/64 dev eth0`);
+      const { length } = discovery.messages;
+      for (let count = 0; count < 10; count++) discovery.send(JSON.stringify([{ address, isEstablished: true }]));
+      await eventually(() => expect(discovery.messages.length).toBeGreaterThanOrEqual(length + 10));
+      await expectFound([address]);
+      for (let count = 0; count < 10; count++) discovery.send("[]");
+      await expectFound([]);
+    } finally {
+      await discovery.end();
+    }
+  },
+);
 
-test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source interface", async (kind) => {
+test.concurrent.each(ROUTER_KINDS)("%s, two hops away, gets the session from the source interface", async (kind) => {
   const { node, namespace: middle } = createLink();
   const namespace = createNamespace();
   run(`ip -n ${middle} link add eth1 up type veth peer name eth0 netns ${namespace}`);
@@ -120,7 +121,7 @@ test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source
   run(`ip -n ${node} route add 198.18.0.0/24 via ${ROUTER4}`);
   run(`ip -n ${middle} route add 198.51.100.0/24 via 192.0.2.1`);
   run(`ip -n ${namespace} route add 198.51.100.0/24 via 198.18.0.1`);
-  const config = CONFIGS[kind]({ ...EBGP, neighbour: "198.51.100.1", isMultihop: true });
+  const config = routerConfig(kind, { ...EBGP, neighbours: ["198.51.100.1"], isMultihop: true });
   const { startEngine, showRoute } = await startRouter(kind, config, { node, namespace });
   const engine = await startEngine();
   const expectReason = (reason: string) =>
@@ -131,9 +132,9 @@ test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source
   run(`ip -n ${node} addr add 2001:db8:1::1/128 dev lo nodad`);
   run(`ip -n ${node} addr add 198.51.100.1/32 dev lo label lo:bgp`);
   await expectReason("");
-  await eventually(async () => expect(await showRoute()).toMatch(/(next_hop:|^) +198\.51\.100\.1\b/m));
+  await eventually(async () => expect(await showRoute()).toMatch(/(next_hop:|Nexthop|\/32|^) +198\.51\.100\.1\b/m));
   await eventually(async () => expect(await showRoute(VIP6)).toContain("2001:db8:1::1"));
-  if (kind === "bird") return;
+  if (kind !== "frr") return;
 
   // The connection itself would survive this.
   run(`ip -n ${node} addr add 198.51.100.1/32 dev to_router`);
@@ -144,9 +145,13 @@ test.concurrent.each(KINDS)("%s, two hops away, gets the session from the source
 test.concurrent.each([
   ["frr", "192.0.2.1", ROUTER4],
   ["bird", "2001:db8::1", "2001:db8::9"],
+  ["gobgp", "2001:db8::1", "2001:db8::9"],
+  ["openbgpd", "192.0.2.1", ROUTER4],
 ] as const)("%s accepts the password from %s", async (kind, neighbour, address) => {
-  const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, ...WITH_PASSWORD, neighbour });
-  (await startEngine()).configure([sessionConfig(address, { password: PASSWORD })], [VIP4, VIP6]);
+  // OpenBGPD allows one character less than Linux.
+  const password = kind === "openbgpd" ? PASSWORD.slice(1) : PASSWORD;
+  const { startEngine, expectRoutes } = await setUp(kind, { ...EBGP, password, neighbours: [neighbour] });
+  (await startEngine()).configure([sessionConfig(address, { password })], [VIP4, VIP6]);
   await expectRoutes(ROUTES);
 });
 
@@ -156,7 +161,14 @@ test.concurrent.each([
 ])("BIRD on the node itself, at %s with AS %i, gets the node's addresses as next hops", async (address, asn) => {
   const { node } = createLink();
   run(`ip -n ${node} route add default via ${ROUTER4}`);
-  const config = CONFIGS.bird({ ...EBGP, asn, neighbour: address, isMultihop: true }).replace(ROUTER4, "192.0.2.1");
+  const config = routerConfig("bird", {
+    ...EBGP,
+    asn,
+    routerId: "192.0.2.1",
+    neighbours: [address],
+    isMultihop: true,
+    bird: ["passive;"],
+  });
   const { startEngine, showRoute } = await startRouter("bird", config, { node, namespace: node });
   (await startEngine()).configure([sessionConfig(address, { asn })], [VIP4, VIP6]);
   await eventually(async () => expect(await showRoute()).toContain("next_hop: 192.0.2.1"), SLOW_MS);

@@ -1,0 +1,48 @@
+/** FRR. A command is one of vtysh, or several on a line each. */
+import { runOrThrow } from "../../host/run.ts";
+import type { Installation, RouterDriver } from "./installation.ts";
+
+/** FRR insists on the group frrvty, and writes below /run and /var/tmp. */
+const MOUNTS = 'mount -n --bind "$0/group" /etc/group; mount -n -t tmpfs tmpfs /run; mount -n -t tmpfs tmpfs /var/tmp';
+const KERNEL_PROTOCOL = 186;
+
+function program(installation: Installation, path: string, ...args: readonly string[]): string[] {
+  return installation.withMounts(MOUNTS, installation.program(path, "--vty_socket", installation.directory, ...args));
+}
+
+function vtysh(installation: Installation, ...args: readonly string[]): Promise<string> {
+  return runOrThrow(program(installation, "usr/bin/vtysh", "--config_dir", installation.directory, ...args));
+}
+
+export const frr: RouterDriver = {
+  sessionDrop: /%ADJCHANGE: neighbor .* Down/g,
+
+  config({ asn, routerId, neighbours, localAsn, password, isMultihop }, statements) {
+    const forEach = (...lines: readonly string[]) =>
+      neighbours.flatMap((neighbour) => lines.map((line) => `neighbor ${neighbour} ${line}`)).join("\n ");
+    const options = [...(password ? [`password ${password}`] : []), ...(isMultihop ? ["ebgp-multihop 2"] : [])];
+    return `
+router bgp ${asn}
+ bgp router-id ${routerId}
+ no bgp ebgp-requires-policy
+ ${forEach(`remote-as ${localAsn}`, ...statements, ...options)}
+ address-family ipv6 unicast
+ ${forEach("activate")}
+`;
+  },
+
+  async start(installation, config) {
+    installation.write("group", "root:x:0:\nfrrvty:x:0:root\n");
+    installation.write("vtysh.conf", "username root nopassword\n");
+    const flags = ["-u", "root", "-g", "root", "-P", "0", "-f", "/dev/null", "--log", "stdout"];
+    for (const name of ["zebra", "bfdd", "bgpd"]) {
+      const files = ["-i", installation.path(`${name}.pid`), "-z", installation.path("zserv.api")];
+      await installation.startDaemon(program(installation, `usr/lib/frr/${name}`, ...flags, ...files), `${name}.vty`);
+    }
+    await vtysh(installation, "-f", installation.write("frr.conf", config));
+    await vtysh(installation, "-c", "configure\nrouter bgp\nbgp log-neighbor-changes");
+  },
+
+  command: (installation, text) => vtysh(installation, "-c", text),
+  routes: (installation) => installation.kernelRoutes(KERNEL_PROTOCOL),
+};
