@@ -1,6 +1,5 @@
 /**
- * Plans the status of an IPPool: its address counts and the conditions Ready, Retained and Quarantined. An address is
- * quarantined when it is withheld from Services for a while because a foreign host (one outside the cluster) uses it.
+ * Plans the status of an IPPool: its address counts and the conditions Ready, Mode, Retained and Quarantined.
  *
  * A `PoolEntry` is an IPPool with its compiled spec. While that spec is invalid, `fallbackSpec` is the last valid one,
  * and `effectiveConfig` is compiled from `fallbackSpec`.
@@ -12,6 +11,7 @@
  */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
+import { type AnnouncementMode, announcementMode, MODE_NAMES } from "../../lib/model/bgp/rules.ts";
 import {
   conditionJson,
   type DesiredCondition,
@@ -20,7 +20,7 @@ import {
   stampCondition,
 } from "../../lib/model/conditions.ts";
 import { type Json, type JsonObject, sortedJson } from "../../lib/model/decode.ts";
-import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
+import { findSpecWarnings, type IPPoolStatus } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { byteLength, joinWithLimit, truncateToBytes } from "../../lib/model/text.ts";
@@ -36,6 +36,17 @@ import { describeQuarantined } from "../rules/quarantine.ts";
 import { isBeingReleased } from "./vip-release.ts";
 
 export const READY_CONDITION = "Ready";
+/**
+ * Its reason names the announcement mode, for `kubectl get`. A field would be plainer, but server-side apply rejects
+ * fields that the installed CRD lacks, and the controller must work with the CRDs of earlier releases.
+ */
+const MODE_CONDITION = "Mode";
+const MODE_MESSAGES: Readonly<Record<AnnouncementMode, string>> = {
+  layer2: "The addresses are announced by ARP and NDP",
+  bgp: "The addresses are announced by BGP",
+  both: "The addresses are announced by ARP and NDP, and by BGP",
+  external: "Berth only allocates the addresses, because spec.bgp.peers is empty",
+};
 /** Present while addresses stay in use although the pool was shrunk or is being deleted. */
 export const RETAINED_CONDITION = "Retained";
 /** Present while addresses of the pool are quarantined. */
@@ -67,10 +78,12 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   const status = computePoolStatus(entry, allocations);
   const ready = readyCondition(entry, allocations);
   const isReadyCurrent = isConditionUpToDate(pool.conditions, ready);
-  const optionalConditions = [retainedCondition(entry, allocations), quarantinedCondition(entry, allocations)].filter(
-    (condition) => condition !== undefined,
-  );
-  const areOptionalConditionsCurrent = [RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
+  const optionalConditions = [
+    modeCondition(entry),
+    retainedCondition(entry, allocations),
+    quarantinedCondition(entry, allocations),
+  ].filter((condition) => condition !== undefined);
+  const areOptionalConditionsCurrent = [MODE_CONDITION, RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
     const desired = optionalConditions.find((condition) => condition.type === type);
     const found = findCondition(pool.conditions, type);
     return desired === undefined ? found === undefined : isConditionUpToDate(pool.conditions, desired);
@@ -97,8 +110,8 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
 }
 
 /**
- * The condition to emit as a warning event, if any. An overlap with pod CIDRs causes a warning even though the pool
- * stays Ready.
+ * The condition to emit as a warning event, if any. A suspicious spec or an overlap with pod CIDRs causes a warning
+ * even though the pool stays Ready.
  */
 function warningOf(
   ready: DesiredCondition,
@@ -107,8 +120,16 @@ function warningOf(
 ): DesiredCondition | undefined {
   if (ready.status !== "True") return ready;
   const active = findPoolSpace(allocations.allocator, pool.meta.name)?.pool;
-  const overlap = active?.problems.find(({ reason }) => reason === "PodCIDROverlap");
-  return overlap && { ...ready, ...overlap };
+  const warnings = [
+    ...findSpecWarnings(pool),
+    ...(active?.problems ?? []).filter(({ reason }) => reason === "PodCIDROverlap"),
+  ];
+  const message = joinWithLimit(
+    warnings.map(({ message }) => message),
+    MAX_ITEMS_PER_MESSAGE,
+    "; ",
+  );
+  return warnings[0] && { ...ready, reason: warnings[0].reason, message };
 }
 
 /**
@@ -130,9 +151,11 @@ function readyCondition(entry: PoolEntry, allocations: Allocations): DesiredCond
   const type = READY_CONDITION;
   const serious = all.find((problem) => !isInformational(problem.reason));
   // List the problems that make the condition False before the informational ones.
-  const inOrder = [false, true].flatMap((informational) =>
-    all.filter(({ reason }) => isInformational(reason) === informational),
-  );
+  const inOrder = [
+    ...all.filter(({ reason }) => !isInformational(reason)),
+    ...findSpecWarnings(entry.pool),
+    ...all.filter(({ reason }) => isInformational(reason)),
+  ];
   const messages = inOrder.map((problem) => problem.message);
   const text = joinWithLimit(messages, MAX_ITEMS_PER_MESSAGE, "; ");
   if (serious === undefined) {
@@ -184,6 +207,12 @@ function usedInServiceCidrs(active: ActivePool, allocations: Allocations): reado
     const reserved = ip && findReservedAddress(active, ip);
     return reserved === undefined || active.reserved.includes(reserved) ? [] : [reserved];
   });
+}
+
+function modeCondition({ effectiveConfig }: PoolEntry): DesiredCondition | undefined {
+  if (effectiveConfig === undefined) return undefined;
+  const mode = announcementMode(effectiveConfig);
+  return { type: MODE_CONDITION, status: "True", reason: MODE_NAMES[mode], message: MODE_MESSAGES[mode] };
 }
 
 /** Lists the addresses that stay in use although they are no longer in the pool. */

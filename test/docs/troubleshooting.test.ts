@@ -20,7 +20,7 @@ const paths = globSync("{controller,speaker}/**/*.ts", {
  */
 const OTHERS: ReadonlySet<string> = new Set(
   `Service VirtualIP Pod Node Lease Event DeleteOptions LoadBalancer Local RequireDualStack AcrossNamespaces True False Unknown
-  Ready Retained Quarantined Conflict Unreachable Normal Warning AssignAddress ReadPool MarkPod ContainersReady InternalIP Port Announce Listen Main Cilium Calico`.split(
+  Ready Mode Retained Quarantined Conflict Unreachable Normal Warning AssignAddress ReadPool MarkPod ContainersReady InternalIP Port Announce Listen Main Cilium Calico`.split(
     /\s+/,
   ),
 );

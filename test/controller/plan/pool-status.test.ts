@@ -2,10 +2,10 @@ import { describe, expect, test } from "@jest/globals";
 import { createAllocations, setPools, setVip } from "../../../controller/allocation/allocations.ts";
 import { planPoolStatus } from "../../../controller/plan/pool-status.ts";
 import { activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
-import { fields } from "../../../lib/model/decode.ts";
-import type { IPPool } from "../../../lib/model/ip-pool.ts";
+import { fields, type JsonObject } from "../../../lib/model/decode.ts";
+import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
-import { poolOf, serviceOf, vipOf } from "../objects.ts";
+import { must, poolOf, serviceOf, vipOf } from "../objects.ts";
 
 describe("pool status", () => {
   const NOW = "2026-03-01T00:00:00.000Z";
@@ -49,6 +49,38 @@ describe("pool status", () => {
     expect(warning).toBeUndefined();
     const status = schemaOf(readCrd("ippool.yaml")).properties?.["status"];
     expect(status && violations(status, fields(apply)["status"])).toEqual([]);
+  });
+
+  const poolWith = (spec: JsonObject, annotations: JsonObject = {}, status: JsonObject = {}) =>
+    must(
+      parseIPPool({
+        metadata: { name: "first", generation: 1, annotations },
+        spec: { addresses: ["10.0.0.0/29"], ...spec },
+        status,
+      }),
+    );
+
+  test.each([
+    ["Layer2", {}],
+    ["BGP", { bgp: {} }],
+    ["Layer2AndBGP", { bgp: {}, l2: {} }],
+    ["AllocateOnly", { bgp: { peers: [] } }],
+  ])("names the mode %s", (reason, spec) => {
+    const { apply } = statusOf("first", [poolWith(spec)]);
+    expect(fields(fields(apply)["status"])["conditions"]).toContainEqual(
+      expect.objectContaining({ type: "Mode", reason }),
+    );
+  });
+
+  test.each([
+    ["NullBlock", {}, { "kubectl.kubernetes.io/last-applied-configuration": '{"spec":{"bgp":null}}' }, '"bgp: {}"'],
+    ["InterfaceRegex", { l2: { interfaces: ["^eth.+"] } }, {}, '"^eth.+"'],
+  ])("warns once with %s, and leaves the pool Ready", (reason, spec, annotations, text) => {
+    const { apply, warning } = statusOf("first", [poolWith(spec, annotations)]);
+    expect(conditionOf(apply)).toMatchObject({ status: "True", message: expect.stringContaining(text) });
+    expect(warning).toMatchObject({ reason, message: expect.stringContaining(text) });
+    const written = poolWith(spec, annotations, fields(fields(apply)["status"]));
+    expect(statusOf("first", [written])).toMatchObject({ apply: undefined, warning: undefined });
   });
 
   test("lists every problem and says that the last valid addresses stay in effect", () => {
