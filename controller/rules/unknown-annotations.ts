@@ -7,6 +7,7 @@ import { formatIp } from "../../lib/address/ip.ts";
 import { parseAddresses } from "../../lib/address/user-input.ts";
 import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
 import type { Service } from "../../lib/model/service.ts";
+import { editDistance } from "../../lib/model/text.ts";
 import {
   IPS_ANNOTATIONS,
   isUnspecified,
@@ -116,19 +117,4 @@ function findNearestAnnotation(domain: string, suffix: string): { readonly name:
     name: "",
     distance: Infinity,
   });
-}
-
-/** The case-insensitive Levenshtein distance. It takes quadratic time, but annotation names are short. */
-function editDistance(left: string, right: string): number {
-  const [from, to] = [left.toLowerCase(), right.toLowerCase()];
-  let row = Array.from({ length: to.length + 1 }, (_, index) => index);
-  for (let i = 1; i <= from.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= to.length; j++) {
-      const substitution = (row[j - 1] ?? 0) + Number(from[i - 1] !== to[j - 1]);
-      next.push(Math.min(substitution, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    row = next;
-  }
-  return row[to.length] ?? 0;
 }

@@ -49,3 +49,18 @@ export function joinFirst(first: readonly string[], total: number, separator: ",
 export function microTime(wallMs: number): string {
   return new Date(wallMs).toISOString().replace("Z", "000Z");
 }
+
+/** The case-insensitive Levenshtein distance. It takes quadratic time, so use it only for names. */
+export function editDistance(left: string, right: string): number {
+  const [from, to] = [left.toLowerCase(), right.toLowerCase()];
+  let row = Array.from({ length: to.length + 1 }, (_, index) => index);
+  for (let i = 1; i <= from.length; i++) {
+    const next = [i];
+    for (let j = 1; j <= to.length; j++) {
+      const substitution = (row[j - 1] ?? 0) + Number(from[i - 1] !== to[j - 1]);
+      next.push(Math.min(substitution, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+    }
+    row = next;
+  }
+  return row[to.length] ?? 0;
+}
