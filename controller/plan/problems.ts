@@ -19,7 +19,7 @@ import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "
 import { type ActivePool, findReservedAddress, type PoolEntry, type Pools } from "../pools/pools.ts";
 import { NODE_PORT_HINT } from "../pools/reserved-addresses.ts";
 import { quotaProblem, type RuleContext, ruleProblem } from "../rules/pool-rules.ts";
-import { parseRequest } from "../rules/requests.ts";
+import { annotationName, POOL_ANNOTATIONS, parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
 import { isBeingReleased } from "./vip-release.ts";
 
@@ -102,7 +102,7 @@ export function explainRequestedIp(
   const pool = poolOf(context.allocations.allocator, ip);
   if (isSubnetRouterAnycast(ip)) return reservedProblem(ip, describeAnycastAddress(ip));
   if (pool === undefined)
-    return { reason: "AddressNotInPool", message: explainNotInAnyPool(context, ip, requestedPools) };
+    return { reason: "AddressNotInPool", message: explainNotInAnyPool(context, service, ip, requestedPools) };
   if (requestedPools !== undefined && !requestedPools.includes(pool.name)) {
     const message = `${formatIp(ip)} belongs to IPPool "${pool.name}", not to the requested ${requestedPools.join(" or ")}. Request either the address or the pool`;
     return { reason: "AddressNotInPool", message };
@@ -189,12 +189,7 @@ function explainRulesOrQuota(
 
 function explainNamedPool(context: PlanContext, service: Service, family: Family, name: string): Problem {
   const entry = context.pools.get(name);
-  if (entry === undefined) {
-    return {
-      reason: "PoolNotFound",
-      message: `IPPool "${name}" not found. Create it, or fix the berth.dev/pool annotation`,
-    };
-  }
+  if (entry === undefined) return { reason: "PoolNotFound", message: poolNotFoundMessage(service, name) };
   const pool = findPoolSpace(context.allocations.allocator, name)?.pool;
   if (entry.effectiveConfig === undefined || pool === undefined) return poolNotReadyProblem(name, entry);
   if (pool.allocatable[family] === undefined) {
@@ -292,10 +287,19 @@ function explainEmptyAutoAssignPool(context: PlanContext, service: Service, fami
   return undefined;
 }
 
-function explainNotInAnyPool(context: PlanContext, ip: Ip, requestedPools: readonly string[] | undefined): string {
+function explainNotInAnyPool(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  requestedPools: readonly string[] | undefined,
+): string {
   const missing = requestedPools?.find((name) => !context.pools.has(name));
-  if (missing !== undefined) return `IPPool "${missing}" not found. Create it, or fix the berth.dev/pool annotation`;
+  if (missing !== undefined) return poolNotFoundMessage(service, missing);
   return `${formatIp(ip)} is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address`;
+}
+
+function poolNotFoundMessage(service: Service, name: string): string {
+  return `IPPool "${name}" not found. Create it, or fix the ${annotationName(service, POOL_ANNOTATIONS)} annotation`;
 }
 
 function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {

@@ -7,7 +7,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
 import { findPoolSpace } from "../allocation/allocator.ts";
 import { familyOfVipName } from "../allocation/vip-names.ts";
-import { IPS_ANNOTATION, requestedPoolsOf } from "../rules/requests.ts";
+import { annotationName, IPS_ANNOTATION, IPS_ANNOTATIONS, requestedPoolsOf } from "../rules/requests.ts";
 import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
 import { formatServices } from "./pool-status.ts";
 import type { PlanContext } from "./problems.ts";
@@ -58,7 +58,11 @@ function scopesOf({ meta, pool, services }: VirtualIP, { allocator }: Allocation
 function describeSplit(context: PlanContext, sharingKey: string, vip: VirtualIP, other: VirtualIP): SplitKey {
   const obstacles = [findObstacle(context, sharingKey, vip, other), findObstacle(context, sharingKey, other, vip)];
   const addresses = [vip, other].map((address) => `${address.address} (${formatServices(address)})`).join(" and ");
-  const remedy = `request the same address in all of these Services with the ${IPS_ANNOTATION} annotation`;
+  const services = [...vip.services, ...other.services].flatMap(
+    (entry) => context.serviceOf?.(serviceKey(entry)) ?? [],
+  );
+  const names = new Set(services.map((service) => annotationName(service, IPS_ANNOTATIONS)));
+  const remedy = `request the same address in all of these Services with the ${[...names].join(" or ") || IPS_ANNOTATION} annotation`;
   return {
     message: `Sharing key "${sharingKey}" is split across ${addresses}: ${obstacles[0] ?? obstacles[1] ?? remedy}`,
     hasNotSharedEvent: [vip, other].some(

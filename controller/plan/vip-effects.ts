@@ -14,7 +14,7 @@ import { type Owner, ownerOf } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
 import { claimedIps, publishedAddresses } from "../allocation/published.ts";
 import { createQuarantine } from "../rules/quarantine.ts";
-import { type AddressRequest, IPS_ANNOTATION, sharingKeyOf } from "../rules/requests.ts";
+import { type AddressRequest, annotationName, IPS_ANNOTATIONS, sharingKeyOf } from "../rules/requests.ts";
 import { findJoinable } from "../rules/sharing.ts";
 import { type FamilyDecision, findServiceEntry, fulfilledRenumber, isLost } from "./current-address.ts";
 import type { Effect, Notice } from "./effects.ts";
@@ -104,7 +104,7 @@ export function externalIpNotices(
     return looksLikeRequest ? [formatIp(ip.value)] : [];
   });
   if (poolAddresses.length === 0) return [];
-  const message = `Addresses in spec.externalIPs are neither assigned nor announced. Use the annotation ${IPS_ANNOTATION}: ${poolAddresses.join()} instead`;
+  const message = `Addresses in spec.externalIPs are neither assigned nor announced. Use the annotation ${annotationName(service, IPS_ANNOTATIONS)}: ${poolAddresses.join()} instead`;
   return [{ reason: "ExternalIPs", message }];
 }
 

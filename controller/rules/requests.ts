@@ -155,6 +155,14 @@ function parsePools(annotations: Labels): Result<readonly string[] | undefined> 
 }
 
 /**
+ * For messages: the annotation among `sources` that the Service has, or else Berth's own. Advice to add a second one
+ * would lead to two contradicting requests.
+ */
+export function annotationName({ meta }: Service, sources: readonly string[]): string {
+  return findAnnotations(meta.annotations, sources)[0]?.source ?? sources[0] ?? "";
+}
+
+/**
  * Returns those annotations in `sources` that are set. The first source is Berth's own annotation. It is returned even
  * if it is empty, so that the mistake can be reported. An empty MetalLB annotation is skipped, as MetalLB does.
  */

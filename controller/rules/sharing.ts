@@ -17,7 +17,7 @@ import { familyOfVipName, ipOfVipName } from "../allocation/vip-names.ts";
 import { hasAddress } from "../pools/pools.ts";
 import { quotaProblem, type RuleContext, ruleProblem } from "./pool-rules.ts";
 import { resolvePool } from "./pool-source.ts";
-import { requestedPoolsOf } from "./requests.ts";
+import { annotationName, IPS_ANNOTATIONS, requestedPoolsOf, SHARING_ANNOTATIONS } from "./requests.ts";
 
 /**
  * The limit in the VirtualIP schema. Services join one at a time, and each join triggers reconciles of other Services
@@ -53,7 +53,7 @@ export function shareRefusal(
   const users = others.map(serviceKey).join(", ");
   const vipKey = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey, vip);
   if (vipKey === "" || sharingKey === "") {
-    return `${users}; to share an address, all Services need the same berth.dev/sharing-key annotation`;
+    return `${users}; to share an address, all Services need the same ${annotationName(service, SHARING_ANNOTATIONS)} annotation`;
   }
   if (vipKey !== sharingKey) return `${users} with sharing key "${vipKey}", not "${sharingKey}"`;
   // This can differ from `vip.pool` if an edit of the pools has moved the address to another pool.
@@ -183,7 +183,7 @@ export function poolRefusal(
   // otherwise it might never become free.
   const ip = ipOfVipName(vip.meta.name);
   if (!isRequestedByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
-    return `it is no longer in IPPool "${name}", so only Services that request it explicitly (berth.dev/ips) can share it`;
+    return `it is no longer in IPPool "${name}", so only Services that request it explicitly (${annotationName(service, IPS_ANNOTATIONS)}) can share it`;
   }
   // The cluster itself may use the address, for example as a ClusterIP or a gateway.
   const clusterUse = clusterUseOf(context.allocations.allocator, ip);

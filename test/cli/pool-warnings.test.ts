@@ -31,8 +31,11 @@ test.each([
   expect(faults.map((one) => one.message)).toEqual([`default/web: ${message}`]);
 });
 
-test("explain reports a sharing key on two addresses", async () => {
-  const annotations = { "berth.dev/sharing-key": "dns" };
+test.each([
+  ["berth.dev/ips", {}],
+  ["metallb.io/loadBalancerIPs", { "metallb.io/loadBalancerIPs": "10.0.0.10" }],
+])("explain reports a sharing key on two addresses, and names %s", async (name, request) => {
+  const annotations = { "berth.dev/sharing-key": "dns", ...request };
   const services = [
     service("web", { annotations, ip: "10.0.0.10", told: ["Assigned", ""] }),
     service("dns", { annotations, spec: { ports: [{ port: 53 }] } }),
@@ -41,7 +44,7 @@ test("explain reports a sharing key on two addresses", async () => {
     .map(fields)
     .map((one) => ({ ...one, spec: { ...fields(one["spec"]), sharingKey: "dns" } }));
   expect(await conclusion({ services, virtualips })).toMatch(
-    /^Sharing key "dns" is split across .*berth.dev\/ips annotation$/,
+    new RegExp(`^Sharing key "dns" is split across .* with the ${name} annotation$`),
   );
 });
 

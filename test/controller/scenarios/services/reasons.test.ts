@@ -90,6 +90,25 @@ describe("explains why a Service has no address", () => {
   });
 });
 
+describe.each(["metallb.io", "metallb.universe.tf"])("names the Service's own %s annotation", (domain) => {
+  const [pool, ips, sharing] = [`${domain}/address-pool`, `${domain}/loadBalancerIPs`, `${domain}/allow-shared-ip`];
+
+  test.each<readonly [string, Record<string, string>, string]>([
+    ["for a missing pool", { [pool]: "nope" }, `fix the ${pool} annotation`],
+    ["for a missing pool and an address", { [pool]: "nope", [ips]: "10.9.9.9" }, `fix the ${pool} annotation`],
+    ["for an address that is not shared", { [ips]: "10.0.0.1", [sharing]: "key" }, `the same ${sharing} annotation`],
+  ])("%s", async (_, annotations, remedy) => {
+    const scene = new TestCluster();
+    scene.pool("first", ["10.0.0.1/32"]);
+    scene.service("owner");
+    await scene.settle();
+    scene.service("web", { annotations });
+    await scene.settle();
+    const texts = [scene.serviceCondition("web"), ...scene.warnings.map(({ message }) => message)];
+    expect(texts).toEqual([expect.stringContaining(remedy), expect.stringContaining(remedy)]);
+  });
+});
+
 describe("a pool with addresses of which none can be allocated", () => {
   const BARE: readonly {
     name: string;
