@@ -3,23 +3,46 @@ import { findPoolSpace } from "../../controller/allocation/allocator.ts";
 import { describeInvalidPool, type PlanContext } from "../../controller/plan/problems.ts";
 import { size } from "../../controller/pools/interval-set.ts";
 import { quotaProblem, ruleProblem } from "../../controller/rules/pool-rules.ts";
-import { familiesOf, requestedPoolsOf } from "../../controller/rules/requests.ts";
+import { annotationName, familiesOf, POOL_ANNOTATIONS, requestedPoolsOf } from "../../controller/rules/requests.ts";
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
+import { editDistance, joinWithLimit } from "../../lib/model/text.ts";
 
-/** Returns one line per pool, in allocation order. Unusable and missing pools come last. */
+const MAX_NAMES_PER_LINE = 8;
+const MAX_TYPO_DISTANCE = 2;
+
+/**
+ * Returns one line per pool that the Service requests, or else per pool, in allocation order. Unusable and missing
+ * pools come last.
+ */
 export function describePools(context: PlanContext, service: Service): readonly string[] {
-  const { pools: usablePools } = context.allocations.allocator;
-  const requestedPools = requestedPoolsOf(service) ?? [];
-  const usableLines = usablePools.map(
-    ({ name }) => `${name}: ${describeAvailability(context, service, name, requestedPools)}`,
-  );
-  const unusablePools = [...context.pools].filter(([name]) => !usablePools.some((pool) => pool.name === name));
-  const unusableLines = unusablePools.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`);
-  const missingLines = requestedPools
-    .filter((name) => !context.pools.has(name))
-    .map((name) => `${name}: IPPool not found`);
-  return [...usableLines, ...unusableLines, ...missingLines];
+  const requested = requestedPoolsOf(service) ?? [];
+  const isRelevant = (name: string): boolean => requested.length === 0 || requested.includes(name);
+  const usable = context.allocations.allocator.pools.map(({ name }) => name).filter(isRelevant);
+  const unusable = [...context.pools].filter(([name]) => isRelevant(name) && !usable.includes(name));
+  const others = [...context.pools.keys()].filter((name) => !isRelevant(name)).sort();
+  const missing = requested.filter((name) => !context.pools.has(name));
+  const annotation = annotationName(service, POOL_ANNOTATIONS);
+  return [
+    ...usable.map((name) => `${name}: ${describeAvailability(context, service, name, requested)}`),
+    ...unusable.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`),
+    ...missing.map((name) => `${name}: IPPool not found${suggestName(name, others)}`),
+    ...(others.length === 0 ? [] : [`not requested by ${annotation}: ${joinWithLimit(others, MAX_NAMES_PER_LINE)}`]),
+  ];
+}
+
+/** Suggests a name that differs by a typo, or else by a prefix or suffix such as "-pool". */
+function suggestName(wrong: string, names: readonly string[]): string {
+  const [closest] = names
+    .map((name) => ({ name, distance: editDistance(name, wrong) }))
+    .filter(
+      ({ name, distance }) =>
+        (distance <= MAX_TYPO_DISTANCE && distance < name.length) ||
+        `-${name}-`.includes(`-${wrong}-`) ||
+        `-${wrong}-`.includes(`-${name}-`),
+    )
+    .sort((left, right) => left.distance - right.distance);
+  return closest === undefined ? "" : `. Did you mean "${closest.name}"?`;
 }
 
 function describeAvailability(
@@ -31,8 +54,6 @@ function describeAvailability(
   // `poolSpace` holds the pool's settings and its free addresses.
   const poolSpace = findPoolSpace(context.allocations.allocator, name);
   if (poolSpace === undefined) return "cannot be used";
-  if (requestedPools.length > 0 && !requestedPools.includes(name))
-    return `the Service requests ${requestedPools.join(" or ")}`;
   if (requestedPools.length === 0 && !poolSpace.pool.autoAssign) return "must be requested by name (autoAssign: false)";
   // `ruleProblem` checks the pool's access rules: it returns a problem if the pool is being deleted, or does not allow
   // the Service's namespace or labels.

@@ -192,6 +192,24 @@ describe("explain for a Service", () => {
     expect((await explained(changes)).conclusion).toContain(conclusion);
   });
 
+  test.each([
+    ["pubilc", '. Did you mean "public"?'],
+    ["public-pool", '. Did you mean "public"?'],
+    ["LAN", '. Did you mean "lan"?'],
+    ["storage", ""],
+  ])("suggests a name similar to the missing pool %s, and lists the others once", async (name, suggestion) => {
+    const annotations = { "metallb.io/address-pool": name };
+    const chain = await explained({
+      ippools: [pool("lan", ["10.0.0.0/28"]), pool("public", ["10.0.1.0/28"]), pool("x", ["10.0.3.0/99"])],
+      services: [service("web", { annotations, told: ["PoolNotFound", "not found"] })],
+      virtualips: [],
+    });
+    expect(lines(chain, "Address").split("\n").slice(1)).toEqual([
+      `${name}: IPPool not found${suggestion}`,
+      "not requested by metallb.io/address-pool: lan, public, x",
+    ]);
+  });
+
   test("explains why each pool cannot be used when the Service has no address", async () => {
     const ippools = [
       pool("lan", ["10.0.0.10-10.0.0.11"], { priority: 1 }),
