@@ -19,6 +19,7 @@ spec:
       subresources:
         status: {}
       additionalPrinterColumns:
+        - { name: MODE, type: string, jsonPath: '.status.conditions[?(@.type=="Mode")].reason' }
         - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: Address ranges of the pool }
         - { name: IPV4 ASSIGNED, type: integer, jsonPath: .status.assignedIPv4 }
         - { name: IPV4 AVAILABLE, type: integer, jsonPath: .status.availableIPv4 }
@@ -493,8 +494,8 @@ spec:
             status:
               type: object
               description: >-
-                Observed state of the pool, written by the controller. The condition types are Ready, Retained and
-                Quarantined.
+                Observed state of the pool, written by the controller. The condition types are Ready, Mode, Retained and
+                Quarantined. The reason of Mode is Layer2, BGP, Layer2AndBGP or AllocateOnly.
               # Without this default, tools that wait for readiness, such as Flux, treat a pool with no status as ready.
               default: { observedGeneration: -1 }
               properties:

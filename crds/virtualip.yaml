@@ -25,12 +25,12 @@ spec:
         - { name: ANNOUNCED, type: string, jsonPath: '.status.conditions[?(@.type=="Announced")].status' }
         - { name: NODE, type: string, jsonPath: .status.holder.node }
         - { name: SINCE, type: date, jsonPath: .status.holder.since }
-        - { name: REASON, type: string, jsonPath: .status.holder.reason }
+        - { name: REASON, type: string, jsonPath: '.status.conditions[?(@.type=="Announced")].reason' }
         - { name: ADDRESS, type: string, priority: 1, jsonPath: .spec.address }
         - { name: INTERFACE, type: string, priority: 1, jsonPath: .status.holder.interface }
         - { name: MAC, type: string, priority: 1, jsonPath: .status.holder.mac }
         - { name: EPOCH, type: integer, priority: 1, jsonPath: .status.holder.epoch }
-        - { name: STATUS, type: string, priority: 1, jsonPath: '.status.conditions[?(@.type=="Announced")].reason' }
+        - { name: LAST MOVE, type: string, priority: 1, jsonPath: .status.holder.reason }
         - { name: BGP NODES, type: string, priority: 1, jsonPath: .status.bgp.nodes }
       schema:
         openAPIV3Schema:

@@ -352,6 +352,7 @@ spec:
       subresources:
         status: {}
       additionalPrinterColumns:
+        - { name: MODE, type: string, jsonPath: '.status.conditions[?(@.type=="Mode")].reason' }
         - { name: ADDRESSES, type: string, jsonPath: .status.addresses, description: Address ranges of the pool }
         - { name: IPV4 ASSIGNED, type: integer, jsonPath: .status.assignedIPv4 }
         - { name: IPV4 AVAILABLE, type: integer, jsonPath: .status.availableIPv4 }
@@ -826,8 +827,8 @@ spec:
             status:
               type: object
               description: >-
-                Observed state of the pool, written by the controller. The condition types are Ready, Retained and
-                Quarantined.
+                Observed state of the pool, written by the controller. The condition types are Ready, Mode, Retained and
+                Quarantined. The reason of Mode is Layer2, BGP, Layer2AndBGP or AllocateOnly.
               # Without this default, tools that wait for readiness, such as Flux, treat a pool with no status as ready.
               default: { observedGeneration: -1 }
               properties:
@@ -936,12 +937,12 @@ spec:
         - { name: ANNOUNCED, type: string, jsonPath: '.status.conditions[?(@.type=="Announced")].status' }
         - { name: NODE, type: string, jsonPath: .status.holder.node }
         - { name: SINCE, type: date, jsonPath: .status.holder.since }
-        - { name: REASON, type: string, jsonPath: .status.holder.reason }
+        - { name: REASON, type: string, jsonPath: '.status.conditions[?(@.type=="Announced")].reason' }
         - { name: ADDRESS, type: string, priority: 1, jsonPath: .spec.address }
         - { name: INTERFACE, type: string, priority: 1, jsonPath: .status.holder.interface }
         - { name: MAC, type: string, priority: 1, jsonPath: .status.holder.mac }
         - { name: EPOCH, type: integer, priority: 1, jsonPath: .status.holder.epoch }
-        - { name: STATUS, type: string, priority: 1, jsonPath: '.status.conditions[?(@.type=="Announced")].reason' }
+        - { name: LAST MOVE, type: string, priority: 1, jsonPath: .status.holder.reason }
         - { name: BGP NODES, type: string, priority: 1, jsonPath: .status.bgp.nodes }
       schema:
         openAPIV3Schema:

@@ -183,8 +183,19 @@ describe("CRDs and model", () => {
       }
     }
     expect(vip.spec.versions[0]?.additionalPrinterColumns.map((column) => column.name)).toEqual(
-      "POOL SERVICES ANNOUNCED NODE SINCE REASON ADDRESS INTERFACE MAC EPOCH STATUS".split(" ").concat("BGP NODES"),
+      "POOL SERVICES ANNOUNCED NODE SINCE REASON ADDRESS INTERFACE MAC EPOCH"
+        .split(" ")
+        .concat("LAST MOVE", "BGP NODES"),
     );
+  });
+
+  test("a VirtualIP's REASON column says why it is or is not announced", () => {
+    const column = vip.spec.versions[0]?.additionalPrinterColumns.find(({ name }) => name === "REASON");
+    expect(column).toEqual({
+      name: "REASON",
+      type: "string",
+      jsonPath: '.status.conditions[?(@.type=="Announced")].reason',
+    });
   });
 
   test("the holder rules are at the schema's root, where `status: null` cannot bypass them", () => {

@@ -86,12 +86,13 @@ describe("smoke test", () => {
     const cells = async (...args: readonly string[]) =>
       (await berth.kubectl("get", "--no-headers", ...args)).trim().split(/ +/);
     const age = expect.stringMatching(/^\d+[sm]/);
-    const row = [address, "smoke", `${ns}/web`, "True", node, age, "first-holder"];
+    const row = [address, "smoke", `${ns}/web`, "True", node, age, "Announced"];
     await berth.kubectl("wait", "--for=condition=Announced", `vip/${address}`);
     expect(await cells("vip", address)).toEqual(row);
-    const details = [address, "eth0", lab.node(node).mac, "1", "Announced"];
+    const details = [address, "eth0", lab.node(node).mac, "1", "first-holder"];
     expect(await cells("vip", address, "-o", "wide")).toEqual([...row, ...details]);
-    expect((await cells("ipp", "smoke")).slice(-3)).toEqual(["True", "Valid", age]);
+    const poolCells = await cells("ipp", "smoke");
+    expect([poolCells[1], ...poolCells.slice(-3)]).toEqual(["Layer2", "True", "Valid", age]);
   });
 
   test("probes the address first, then sends five rounds of gratuitous ARP in both forms, 1.1 s apart", async () => {
