@@ -6,8 +6,10 @@
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
+import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
-import { buildStatus, outsidePoolProblems } from "../../controller/view/status.ts";
+import { formatProblem, mergeProblems } from "../../controller/view/problems.ts";
+import { buildStatus } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -108,15 +110,12 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
       "Berth is not installed yet, so its pools, pods and addresses were not checked. To install it, run: kubectl apply -f deploy/berth.yaml";
     return [...generalFindings, skipped(message)];
   }
-  const toFailure = (message: string): Finding => ({ isGood: false, message });
-  // Assigned addresses that are no longer in their IPPool's ranges. They are listed before the other problems.
-  const addressesOutsidePool = outsidePoolProblems(snapshot, snapshot.vips);
-  const problems = buildStatus(snapshot)
-    .problems.filter((message) => !addressesOutsidePool.includes(message))
-    .map(toFailure);
+  const problems = mergeProblems([
+    ...outsidePoolProblems(snapshot, snapshot.vips),
+    ...buildStatus(snapshot).problemDetails,
+  ]).map((problem): Finding => ({ isGood: false, message: formatProblem(problem) }));
   return [
     ...generalFindings,
-    ...addressesOutsidePool.map(toFailure),
     ...checkPools(snapshot),
     ...checkBgpPools(snapshot),
     ...checkBgpPeers(snapshot),

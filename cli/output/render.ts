@@ -1,54 +1,45 @@
 /** Renders the result of `status` as text. */
 import { formatSessionRow } from "../../controller/view/bgp.ts";
+import { formatAffected } from "../../controller/view/problems.ts";
 import { formatAnnouncers, formatUsage, type NodeRow, type Status } from "../../controller/view/status.ts";
+import { MODE_NAMES } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { formatAge } from "./age.ts";
 import { escapeControlCharacters, formatTable, formatUsageBar, MAX_NODES_LISTED } from "./text.ts";
 
 const MAX_NODES_PER_CELL = 2;
+const MAX_AFFECTED_LINES = 10;
 
 /** Colours the text, or returns it unchanged if the output is not a terminal. */
 export type Colourise = (colour: "green" | "yellow" | "red" | "bold", text: string) => string;
 
-export function renderStatus(
-  { problems, pools, addresses, nodes, bgpSessions }: Status,
-  isWide: boolean,
-  nowMs: number,
-  colourise: Colourise,
-): string {
-  const problemLines = problems.map((problem) => `${colourise("red", "✗")} ${escapeControlCharacters(problem)}`);
+export function renderStatus(status: Status, isWide: boolean, nowMs: number, colourise: Colourise): string {
+  const { problemDetails, pools, nodes, bgpSessions } = status;
+  const problemLines = problemDetails.flatMap(({ message, affected }) => [
+    `${colourise("red", "✗")} ${escapeControlCharacters(message)}`,
+    ...renderAffected(affected.map(formatAffected), isWide ? affected.length : MAX_AFFECTED_LINES),
+  ]);
+  const warningLines = pools.flatMap(({ name, warnings }) =>
+    warnings.map((message) => `${colourise("yellow", "•")} ${escapeControlCharacters(`IPPool ${name}: ${message}`)}`),
+  );
   // One row for each pool and IP family, showing how many of the addresses are in use.
-  const poolRows = pools.flatMap(({ name, use: usageByFamily, addresses: ranges }) =>
+  const poolRows = pools.flatMap(({ name, mode, use: usageByFamily, addresses: ranges }) =>
     usageByFamily.length === 0
-      ? [[name, "", "no usable addresses", ranges]]
+      ? [[name, MODE_NAMES[mode], "", "no usable addresses", ranges]]
       : usageByFamily.map((usage, index) => [
-          index === 0 ? name : "",
-          // `share` is the fraction of the addresses that is in use.
+          ...(index === 0 ? [name, MODE_NAMES[mode]] : ["", ""]),
           formatUsageBar(usage.share),
           formatUsage(usage),
           index === 0 ? ranges : "",
         ]),
   );
-  const addressRows = addresses.map((row) =>
-    [
-      row.address,
-      row.services,
-      formatAnnouncers(row),
-      row.interface,
-      // `since` is when the address last changed nodes, and `reason` is why.
-      row.since && formatAge(row.since, nowMs),
-      row.reason,
-      ...(isWide ? [row.mac, row.pool, row.ports] : []),
-    ].map((cell) => cell || "<none>"),
-  );
   const sessionRows = bgpSessions
     .map(formatSessionRow)
     .map((row) => [row.peer, row.address, row.state, row.bfd, row.nodes].map((cell) => cell || "<none>"));
-  const wideHeaders = isWide ? ["MAC", "POOL", "PORTS"] : [];
   const parts = [
-    problemLines.length === 0 ? [`${colourise("green", "✓")} No problems found`] : problemLines,
-    formatTable(["POOL", "", "IN USE", "ADDRESSES"], poolRows),
-    formatTable(["ADDRESS", "SERVICE", "NODE", "INTERFACE", "SINCE", "REASON", ...wideHeaders], addressRows),
+    [...(problemLines.length === 0 ? [`${colourise("green", "✓")} No problems found`] : problemLines), ...warningLines],
+    formatTable(["POOL", "MODE", "", "IN USE", "ADDRESSES"], poolRows),
+    addressTable(status, isWide, nowMs),
     formatTable(["NODE", "SPEAKER", "ADDRESSES", ""], nodeRows(nodes, isWide)),
     formatTable(["BGPPEER", "ROUTER", "SESSION", "BFD", "NODES"], sessionRows),
   ];
@@ -56,6 +47,41 @@ export function renderStatus(
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join("\n"))
     .join("\n\n");
+}
+
+/** The indented lines under a problem that name what it affects. */
+export function renderAffected(texts: readonly string[], maxLines = MAX_AFFECTED_LINES): readonly string[] {
+  const shown =
+    texts.length <= maxLines ? texts : [...texts.slice(0, maxLines - 1), `and ${texts.length - maxLines + 1} more`];
+  return shown.map((text) => `    ${escapeControlCharacters(text)}`);
+}
+
+/** The reason for the last move is only in the wide table, because "holder-unreachable" reads as a current fault. */
+function addressTable({ addresses, pendingServices }: Status, isWide: boolean, nowMs: number): readonly string[] {
+  const headers = ["ADDRESS", "SERVICE", "STATUS", "NODE", "INTERFACE", "SINCE"];
+  if (isWide) headers.push("LAST MOVE", "MAC", "POOL", "PORTS");
+  const rows = [
+    ...addresses.map((row) => [
+      ...[row.address, row.services, row.status, formatAnnouncers(row), row.interface],
+      ...[row.since && formatAge(row.since, nowMs), row.reason, row.mac, row.pool, row.ports],
+    ]),
+    ...pendingServices.map(({ service, status, ports }) => [
+      "<pending>",
+      service,
+      status,
+      "",
+      "",
+      "",
+      "",
+      "",
+      "",
+      ports,
+    ]),
+  ];
+  return formatTable(
+    headers,
+    rows.map((row) => row.slice(0, headers.length).map((cell) => cell || "<none>")),
+  );
 }
 
 /** In a large cluster, nodes in the same state share a row, unless they hold a layer 2 address or `isWide` is set. */

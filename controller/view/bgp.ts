@@ -8,6 +8,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { hasSpeakerLeaseExpired, type LeaseView } from "./view.ts";
 
 const MAX_NODES_PER_MESSAGE = 8;
+const MAX_CAUSES_PER_MESSAGE = 3;
 
 export interface NodeReport extends BgpReport {
   readonly node: string;
@@ -68,11 +69,29 @@ export function formatSessionRow({ peer, address, isEstablished, reason, isBfdUp
   };
 }
 
-/** Describes the sessions that are down or have a warning. Nodes with the same message share a line. */
+/** Describes the sessions that are down or have a warning. A BGPPeer's sessions with the same message share a line. */
 export function describeSessions(sessions: readonly NodeSession[]): readonly string[] {
-  return groupSessions(sessions).flatMap(({ peer, address, isEstablished, reason, message, nodes }) => {
-    if (isEstablished && message === "") return [];
-    const ends = `from ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)}${address === "" ? "" : ` to ${address}`}`;
-    return `The BGP session ${ends} (BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${message || reason}`;
+  const noteworthy = groupSessions(sessions).filter(({ isEstablished, message }) => !isEstablished || message !== "");
+  const groups = Map.groupBy(
+    noteworthy,
+    ({ peer, isEstablished, reason, message }) =>
+      `(BGPPeer ${peer}) is ${isEstablished ? "up" : "down"}: ${message || reason}`,
+  );
+  const list = (names: readonly string[]) => joinWithLimit([...new Set(names)], MAX_NODES_PER_MESSAGE);
+  return [...groups].map(([state, rows]) => {
+    const routers = list(rows.flatMap(({ address }) => address || []));
+    return `The BGP session from ${list(rows.flatMap(({ nodes }) => nodes))}${routers && ` to ${routers}`} ${state}`;
   });
+}
+
+/** One message for each BGPPeer with a session that is down, since nodes can notice one fault in different ways. */
+export function describeDownPeers(sessions: readonly NodeSession[]): ReadonlyMap<string, string> {
+  const down = sessions.filter(({ isEstablished }) => !isEstablished);
+  const byPeer = Map.groupBy(
+    down.toSorted((left, right) => left.peer.localeCompare(right.peer)),
+    ({ peer }) => peer,
+  );
+  return new Map(
+    [...byPeer].map(([peer, group]) => [peer, joinWithLimit(describeSessions(group), MAX_CAUSES_PER_MESSAGE, "; ")]),
+  );
 }

@@ -10,6 +10,7 @@ import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import { type Problem, serviceProblem } from "./problems.ts";
 import {
   type ClusterView,
   hasActiveController,
@@ -156,12 +157,11 @@ export function describeDeadNodes({ nodes, evidence }: DeadEndpointsRow): string
   return `${joinWithLimit(nodes, MAX_NAMES_PER_MESSAGE)} ${verb} dead (${EVIDENCE_TEXTS[evidence]})`;
 }
 
-/** Returns the problems that affect clients. Services with the same problem share a message. */
-export function deadEndpointProblems(rows: readonly DeadEndpointsRow[]): readonly string[] {
-  const affected = rows.filter(({ advice }) => advice !== undefined);
-  const groups = Map.groupBy(affected, (row) => `${describeDeadNodes(row)}. ${row.advice}`);
-  return [...groups].map(([text, group]) => {
-    const services = group.map(({ service }) => service);
-    return `Ready endpoints of ${joinWithLimit(services, MAX_NAMES_PER_MESSAGE)} still get traffic, but ${text}`;
-  });
+/** Returns the problems that affect clients. */
+export function deadEndpointProblems(rows: readonly DeadEndpointsRow[]): readonly Problem[] {
+  return rows.flatMap((row) =>
+    row.advice === undefined
+      ? []
+      : serviceProblem(row.service, `Ready endpoints still get traffic, but ${describeDeadNodes(row)}. ${row.advice}`),
+  );
 }

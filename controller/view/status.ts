@@ -1,12 +1,9 @@
-/**
- * Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. A `vip` is a
- * VirtualIP, the custom resource for one allocated address, and its `holder` is the node that announces the address.
- */
+/** Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. */
 
 import type { Family } from "../../lib/address/ip.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
-import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
-import type { IPPool } from "../../lib/model/ip-pool.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
+import { findSpecWarnings, type IPPool } from "../../lib/model/ip-pool.ts";
 import {
   AGENT_NOT_READY_TAINT,
   isAgentNotReady,
@@ -15,37 +12,39 @@ import {
   isOutOfService,
   type Node,
 } from "../../lib/model/node.ts";
-import type { Service } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { usedByText, type VirtualIP, type VirtualIPService } from "../../lib/model/virtual-ip.ts";
+import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace, type PoolSpace } from "../allocation/allocator.ts";
-import { withoutPriorNote } from "../allocation/prior-status.ts";
-import { ASSIGNED_CONDITION } from "../allocation/published.ts";
-import { outsidePoolWarning, problemsReportedBySpeakers } from "../plan/address-warnings.ts";
-import { isManagedByBerth } from "../plan/plan.ts";
 import { size } from "../pools/interval-set.ts";
+import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
 import {
   type AnnouncementMode,
   announcementMode,
   bgpNodesOf,
-  describeSessions,
+  describeDownPeers,
   groupSessions,
   listBgpReports,
   listSessions,
+  type NodeSession,
   type SessionRow,
-  usesBgp,
 } from "./bgp.ts";
 import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "./dead-nodes.ts";
+import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
 import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
 const MAX_NODES_PER_MESSAGE = 8;
 
 export interface Status {
+  /** `problemDetails` as one line each. */
   readonly problems: readonly string[];
+  /** One for each cause. */
+  readonly problemDetails: readonly Problem[];
   readonly pools: readonly PoolRow[];
   readonly addresses: readonly AddressRow[];
+  readonly pendingServices: readonly PendingRow[];
   readonly nodes: readonly NodeRow[];
   readonly bgpSessions: readonly SessionRow[];
   readonly endpointsOnDeadNodes: readonly DeadEndpointsRow[];
@@ -56,6 +55,9 @@ export interface PoolRow {
   readonly addresses: string;
   /** One entry for each family in which the pool has addresses. */
   readonly use: readonly FamilyUsage[];
+  readonly mode: AnnouncementMode;
+  /** Parts of the spec that probably do not do what their author meant. */
+  readonly warnings: readonly string[];
 }
 
 export interface FamilyUsage {
@@ -73,16 +75,29 @@ export interface AddressRow {
   readonly ports: string;
   readonly pool: string;
   readonly mode: AnnouncementMode;
+  /** "Announced" if all is well. Otherwise why not, such as "NoEndpoint". */
+  readonly status: string;
   /** The nodes that announce the address by BGP. The fields below are about layer 2. */
   readonly bgpNodes: readonly string[];
-  /** "" while no node announces the address. */
+  /** The holder, or "" if there is none. */
   readonly node: string;
+  /** Whether the holder announces the address. It stops while the Service has no endpoint, but stays the holder. */
+  readonly isHolderAnnouncing: boolean;
   readonly interface: string;
   readonly mac: string;
   /** When the announcing node last changed, or "" if there has never been one. */
   readonly since: string;
   /** Why the announcing node last changed. */
   readonly reason: string;
+}
+
+/** A Service that has no address. */
+export interface PendingRow {
+  /** `namespace/name`. */
+  readonly service: string;
+  readonly ports: string;
+  /** Why it has none, such as "PoolExhausted". */
+  readonly status: string;
 }
 
 export interface NodeRow {
@@ -108,22 +123,39 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
   const bgpNodes = new Map(view.vips.map((vip) => [vip, bgpNodesOf(reports, vip)]));
   const nodes = nodeRows(view, [...bgpNodes.values()].flat());
   const { vips, services } = namespace === undefined ? view : objectsInNamespace(view, namespace);
-  const addresses = vips.map((vip) => addressRow(vip, bgpNodes.get(vip) ?? []));
   const pools = view.pools.map((pool) =>
     poolRow(pool, findPoolSpace(view.context.allocations.allocator, pool.meta.name)),
   );
   const sessions = listSessions(reports);
+  const causes = findClusterCauses(view, nodes, sessions);
+  const addresses = vips.map((vip) => {
+    const { status, problems } = diagnoseAddress(vip, bgpNodes.get(vip) ?? [], view, causes);
+    return { row: addressRow(vip, bgpNodes.get(vip) ?? [], status), problems };
+  });
+  const classLess = mayManageClassLess(view.services);
+  const unserved = services.flatMap((service) => {
+    const diagnosis = diagnoseService(service, classLess, causes);
+    return diagnosis === undefined ? [] : { service, ...diagnosis };
+  });
   const endpointsOnDeadNodes = findDeadEndpoints(view, services);
-  const problems = [
+  const problemDetails = mergeProblems([
     ...deadEndpointProblems(endpointsOnDeadNodes),
-    ...listProblems({ ...view, vips, services }, nodes, mayManageClassLess(view.services)),
-    ...describeSessions(sessions.filter(({ isEstablished }) => !isEstablished)),
-    ...addresses.flatMap(bgpProblem),
-  ];
-  return { problems, pools, addresses, nodes, bgpSessions: groupSessions(sessions), endpointsOnDeadNodes };
+    ...clusterMessages(view, causes).map(clusterProblem),
+    ...[...unserved, ...addresses].flatMap(({ problems }) => problems),
+  ]);
+  return {
+    problems: problemDetails.map(formatProblem),
+    problemDetails,
+    pools,
+    addresses: addresses.map(({ row }) => row),
+    pendingServices: unserved.flatMap(({ service, status }) => pendingRow(service, status) ?? []),
+    nodes,
+    bgpSessions: groupSessions(sessions),
+    endpointsOnDeadNodes,
+  };
 }
 
-function addressRow(vip: VirtualIP, bgpNodes: readonly string[]): AddressRow {
+function addressRow(vip: VirtualIP, bgpNodes: readonly string[], status: string): AddressRow {
   const { address, pool, services } = vip;
   const holder = usesLayer2(vip) ? vip.holder : undefined;
   return {
@@ -132,8 +164,10 @@ function addressRow(vip: VirtualIP, bgpNodes: readonly string[]): AddressRow {
     services: usedByText(services),
     ports: formatPorts(services),
     mode: announcementMode(vip),
+    status,
     bgpNodes,
     node: holder?.node ?? "",
+    isHolderAnnouncing: Boolean(holder?.node) && findCondition(vip.conditions, "Announced")?.status !== "False",
     interface: holder?.interface ?? "",
     mac: holder?.mac ?? "",
     since: holder?.since ?? "",
@@ -141,17 +175,17 @@ function addressRow(vip: VirtualIP, bgpNodes: readonly string[]): AddressRow {
   };
 }
 
-/** An address without ports has no Service: it is being released, or is quarantined. */
-function bgpProblem({ address, services, ports, mode, bgpNodes }: AddressRow): readonly string[] {
-  if (!usesBgp(mode) || bgpNodes.length > 0 || ports === "") return [];
-  return [`${address} (${services}): no node announces it by BGP. To see why, run: kubectl berth explain ${address}`];
+/** A Service keeps its address while a request for another one fails, and is then not pending. */
+function pendingRow(service: Service, status: string): PendingRow | undefined {
+  if (service.ingress.length > 0) return undefined;
+  return { service: serviceKey(service.meta), ports: formatPorts([service]), status };
 }
 
 /** The nodes that announce the address, such as "n1" or "BGP: n1, n2". Returns "" if none does. */
-export function formatAnnouncers({ mode, node, bgpNodes }: AddressRow): string {
+export function formatAnnouncers({ mode, node, isHolderAnnouncing, bgpNodes }: AddressRow): string {
   if (mode === "external") return "<external>";
   const bgp = bgpNodes.length === 0 ? "" : `BGP: ${joinWithLimit(bgpNodes, MAX_NODES_PER_CELL)}`;
-  return [node, bgp].filter((text) => text !== "").join("; ");
+  return [isHolderAnnouncing ? node : "", bgp].filter((text) => text !== "").join("; ");
 }
 
 function objectsInNamespace(
@@ -164,21 +198,15 @@ function objectsInNamespace(
   };
 }
 
-function formatPorts(services: readonly VirtualIPService[]): string {
+function formatPorts(services: readonly Pick<Service, "ports">[]): string {
   return services.flatMap(({ ports }) => ports.map(({ port, protocol }) => `${port}/${protocol}`)).join();
 }
 
-/**
- * The controller does not publish its --class-less flag, but it sets its condition on every Service that it manages. If
- * only Services with a loadBalancerClass have that condition, those without one belong to another load balancer.
- */
-function mayManageClassLess(services: readonly Service[]): boolean {
-  const processed = services.filter(({ conditions }) => findCondition(conditions, ASSIGNED_CONDITION) !== undefined);
-  return processed.length === 0 || processed.some(({ loadBalancerClass }) => loadBalancerClass === undefined);
-}
-
-function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: boolean): readonly string[] {
-  const withoutAgent = view.nodes.filter(isAgentNotReady).map(({ meta }) => meta.name);
+function findClusterCauses(
+  view: ClusterView,
+  nodes: readonly NodeRow[],
+  sessions: readonly NodeSession[],
+): ClusterCauses {
   const silent = new Set(listSilentOnReadyNodes(view));
   const nodesWithoutSpeaker = nodes
     .filter(({ name, speaker }) => speaker !== "runs" && !silent.has(name))
@@ -189,30 +217,29 @@ function listProblems(view: ClusterView, nodes: readonly NodeRow[], classLess: b
       : [
           `No speaker is running on ${joinWithLimit(nodesWithoutSpeaker, MAX_NODES_PER_MESSAGE)}. Check: kubectl -n ${view.namespace} get pods -o wide`,
         ];
+  const pools = view.pools.flatMap(({ meta, conditions }) => {
+    const ready = findCondition(conditions, "Ready");
+    return ready?.status === "False" ? [[meta.name, `IPPool ${meta.name}: ${ready.message}`] as const] : [];
+  });
+  return {
+    noController: hasActiveController(view) ? undefined : noControllerMessage(view),
+    noSpeaker: [...speakers, ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])])],
+    pools: new Map(pools),
+    downPeers: describeDownPeers(sessions),
+    connectedPeers: [...new Set(sessions.flatMap(({ peer, isEstablished }) => (isEstablished ? peer : [])))],
+    hasRunningSpeaker: nodes.some(({ speaker }) => speaker === "runs"),
+  };
+}
+
+function clusterMessages(view: ClusterView, causes: ClusterCauses): readonly string[] {
+  const withoutAgent = view.nodes.filter(isAgentNotReady).map(({ meta }) => meta.name);
   return [
     ...(view.pools.length === 0 ? ["No IPPool found. Create one with free addresses from your network"] : []),
-    ...(hasActiveController(view) ? [] : [noControllerMessage(view)]),
-    ...speakers,
-    ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])]),
+    ...(causes.noController === undefined ? [] : [causes.noController]),
+    ...causes.noSpeaker,
     ...(withoutAgent.length === 0 ? [] : [agentNotReadyMessage(withoutAgent)]),
-    // After a pool is edited or deleted, an assigned address may no longer be in it. That is reported here only if the
-    // VirtualIP also has a problem condition. If the address still works, only `kubectl berth doctor` reports it.
-    ...outsidePoolProblems(
-      view,
-      view.vips.filter(({ conditions }) => conditions.some(isProblemCondition)),
-    ),
-    ...view.pools.flatMap(({ meta, conditions }) => {
-      const ready = findCondition(conditions, "Ready");
-      return ready?.status === "False" ? [`ippool/${meta.name}: ${ready.message}`] : [];
-    }),
-    ...view.services.flatMap((service) => serviceProblem(service, classLess)),
-    ...view.vips
-      .filter(usesLayer2)
-      .flatMap((vip) =>
-        problemsReportedBySpeakers(vip, view.context).map(
-          (condition) => `${vip.address} (${usedByText(vip.services)}): ${condition.message}`,
-        ),
-      ),
+    ...causes.pools.values(),
+    ...causes.downPeers.values(),
   ];
 }
 
@@ -237,35 +264,17 @@ export function agentNotReadyMessage(nodes: readonly string[]): string {
   return `Cilium's agent is not ready on ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)} (taint ${AGENT_NOT_READY_TAINT}), so new addresses and pods do not work there. Check: kubectl get pods -A -l k8s-app=cilium -o wide`;
 }
 
-export function outsidePoolProblems(view: ClusterView, vips: ClusterView["vips"]): readonly string[] {
-  return vips.flatMap((vip) => {
-    const warning = outsidePoolWarning(vip, view.context);
-    return warning === undefined ? [] : [`${usedByText(vip.services)}: ${warning.message}`];
-  });
-}
-
-function serviceProblem(service: Service, classLess: boolean): readonly string[] {
-  if (!isManagedByBerth(service, classLess)) return [];
-  // The message may end in a note with addresses from an earlier load balancer, "(before: …)". Leave that note out.
-  const condition = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
-  const subject = `svc/${service.meta.name} in ${service.meta.namespace}`;
-  if (condition !== undefined) return condition.reason === "Assigned" ? [] : [`${subject}: ${condition.message}`];
-  if (service.ingress.length > 0) return [];
-  const note =
-    service.loadBalancerClass === undefined
-      ? ". It has no loadBalancerClass, so this is expected if the controller runs with BERTH_CLASS_LESS=false"
-      : "";
-  return [`${subject}: not yet processed by the controller${note}`];
-}
-
-function poolRow({ meta, addresses }: IPPool, space: PoolSpace | undefined): PoolRow {
+function poolRow(pool: IPPool, space: PoolSpace | undefined): PoolRow {
   const use = ([4, 6] as const).flatMap((family) => {
     const total = size(space?.pool.allocatable[family]);
     if (total === 0n) return [];
     const used = total - size(space?.free[family]);
     return [{ family, used: String(used), total: String(total), share: Number(used) / Number(total) }];
   });
-  return { name: meta.name, addresses: addresses.join(", "), use };
+  // While the spec is invalid, the allocator has the last valid one.
+  const mode = announcementMode(space?.pool ?? pool);
+  const warnings = findSpecWarnings(pool).map(({ message }) => message);
+  return { name: pool.meta.name, addresses: pool.addresses.join(", "), use, mode, warnings };
 }
 
 /** `bgpNodes` names each node once for every address that it announces by BGP. */
@@ -287,7 +296,7 @@ function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly Node
 const PROXY_NOTES = {
   ready: [],
   awaited: ["starting: waits up to a minute to see whether kube-proxy runs"],
-  "not-ready": ["kube-proxy is not ready"],
+  "not-ready": ["waiting for kube-proxy or its replacement"],
 } as const;
 
 function nodeNotes(node: Node): readonly string[] {

@@ -105,14 +105,15 @@ describe("status", () => {
     expect(status.problems).toEqual([]);
     expect(status.addresses).toMatchObject([{ mode: "bgp", node: "", bgpNodes: ["n1", "n2"] }]);
     expect(status.nodes[0]).toMatchObject({ holds: 0, bgpRoutes: 1 });
-    expect(renderStatus(status, false, 0, plain)).toMatch(/default\/web +BGP: n1, n2.*0 in layer 2, 1 by BGP/s);
+    expect(renderStatus(status, false, 0, plain)).toMatch(
+      /default\/web +Announced +BGP: n1, n2.*0 in layer 2, 1 by BGP/s,
+    );
     expect(buildPageState(snapshot, [], 0).addresses[0]?.announcers).toBe("BGP: n1, n2");
   });
 
   test("lists sessions that are down, and addresses without a route", async () => {
     expect(buildStatus(await read(reports(DISCONNECTED, DISCONNECTED))).problems).toEqual([
-      "The BGP session from n1, n2 to 10.0.0.1 (BGPPeer router) is down: The router refused the connection",
-      expect.stringContaining(`${ADDRESS} (default/web): no node announces it by BGP`),
+      `${ADDRESS} (default/web): The BGP session from n1, n2 to 10.0.0.1 (BGPPeer router) is down: The router refused the connection`,
     ]);
   });
 

@@ -168,7 +168,7 @@ test("status gives Services with the same problem one line, and respects the nam
     endpointslices: ["web", "api"].flatMap((name) => [slice(name, "n1"), slice(name, "n2")]),
   };
   expect((await status({ ...REPORTED, lists })).problems).toEqual([
-    expect.stringMatching(/^Ready endpoints of default\/web, default\/api still get traffic, but n2 seems dead/),
+    expect.stringMatching(/^default\/web, default\/api: Ready endpoints still get traffic, but n2 seems dead/),
     SPEAKER_SILENT,
   ]);
   expect((await status({ ...REPORTED, lists }, "shop")).problems).toEqual([SPEAKER_SILENT]);

@@ -30,13 +30,18 @@ longTest(
     const results = await program.runAll(["status -o json", "status -A -n shop -o json", "status -n shop -o json"]);
     const [plain, all, shop] = results.map(({ out }) => JSON.parse(out) as Status);
     expect(plain).toMatchObject({
-      problems: [NO_CONTROLLER, NO_SPEAKER, "svc/new in default: full", "svc/new in shop: full"],
+      problems: [NO_CONTROLLER, NO_SPEAKER, "default/new, shop/new: full"],
       addresses: [{ address: "10.0.0.10", since: "2026-01-01T00:00:00Z" }, { address: "10.0.0.11" }],
     });
     expect(all).toEqual(plain);
     expect(shop).toEqual({
       ...plain,
-      problems: [NO_CONTROLLER, NO_SPEAKER, "svc/new in shop: full"],
+      problems: [NO_CONTROLLER, NO_SPEAKER, "shop/new: full"],
+      problemDetails: [
+        ...(plain?.problemDetails.slice(0, 2) ?? []),
+        { message: "full", affected: [{ address: "", services: "shop/new" }] },
+      ],
+      pendingServices: plain?.pendingServices.slice(1),
       addresses: plain?.addresses.slice(1),
     });
   },

@@ -31,11 +31,11 @@ test("status: prints a healthy cluster", async () => {
   expect(renderStatus(buildStatus(snapshot), false, NOW_MS, unpainted).split("\n")).toEqual([
     "✓ No problems found",
     "",
-    "POOL              IN USE       ADDRESSES",
-    "lan   █████░░░░░  1 of 2 IPv4  10.0.0.10-10.0.0.11",
+    "POOL  MODE                IN USE       ADDRESSES",
+    "lan   Layer2  █████░░░░░  1 of 2 IPv4  10.0.0.10-10.0.0.11",
     "",
-    "ADDRESS    SERVICE      NODE  INTERFACE  SINCE  REASON",
-    "10.0.0.10  default/web  n1    eth0       3m12s  first-holder",
+    "ADDRESS    SERVICE      STATUS     NODE  INTERFACE  SINCE",
+    "10.0.0.10  default/web  Announced  n1    eth0       3m12s",
     "",
     "NODE  SPEAKER  ADDRESSES",
     "n1    runs     1",
@@ -53,12 +53,13 @@ test("status: lists problems first, each with a remedy", async () => {
   };
   const { snapshot } = await loadSubject(lists, "web");
   const text = renderStatus(buildStatus(snapshot), true, NOW_MS, unpainted);
-  expect(text.split("\n").slice(0, 6)).toEqual([
+  expect(text.split("\n").slice(0, 7)).toEqual([
     "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
+    "    default/new",
     "✗ No speaker is running on n3. Check: kubectl -n berth-system get pods -o wide",
     "✗ The speaker on n2 is not renewing its Lease. If the node is up and the pod is running (kubectl -n berth-system get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node",
-    "✗ svc/web in default: full",
-    "✗ svc/new in default: not yet processed by the controller. It has no loadBalancerClass, so this is expected if the controller runs with BERTH_CLASS_LESS=false",
+    "✗ full",
+    "    default/web",
     "",
   ]);
   expect(text).toContain("0 of a large IPv6 range");
@@ -68,7 +69,7 @@ test("status: lists problems first, each with a remedy", async () => {
 test("status: leaves no cell empty for an address that was never announced", async () => {
   const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, virtualips: [vip("10.0.0.10", "web")] }, "web");
   const text = renderStatus(buildStatus(snapshot), false, NOW_MS, unpainted);
-  expect(text).toMatch(/^10\.0\.0\.10 +default\/web( +<none>){4}$/m);
+  expect(text).toMatch(/^10\.0\.0\.10 +default\/web +NoHolder( +<none>){3}$/m);
 });
 
 describe("status: a pending Service without a class or Berth's condition", () => {
@@ -81,7 +82,7 @@ describe("status: a pending Service without a class or Berth's condition", () =>
 
   test("is not a problem if the controller has processed only Services of Berth's class", async () => {
     expect(await problemsBeside(service("web", { ...assigned, spec }), service("ours", { spec }))).toEqual([
-      "svc/ours in default: not yet processed by the controller",
+      "default/ours: The controller has not yet processed the Service",
     ]);
   });
 
@@ -89,7 +90,9 @@ describe("status: a pending Service without a class or Berth's condition", () =>
     ["another Service without a class", [service("web", assigned)]],
     ["no Service at all", []],
   ])("is reported if the controller has processed %s", async (_, others) => {
-    expect(await problemsBeside(...others)).toEqual([expect.stringMatching(/^svc\/theirs .*BERTH_CLASS_LESS=false$/)]);
+    expect(await problemsBeside(...others)).toEqual([
+      expect.stringMatching(/^default\/theirs: .*BERTH_CLASS_LESS=false$/),
+    ]);
   });
 });
 
@@ -175,6 +178,6 @@ test("status: tells a speaker that has never seen kube-proxy from one whose kube
   const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, leases }, "web");
   expect(buildStatus(snapshot).nodes.map(({ notes }) => notes)).toEqual([
     [expect.stringMatching(/^starting/)],
-    ["kube-proxy is not ready"],
+    ["waiting for kube-proxy or its replacement"],
   ]);
 });

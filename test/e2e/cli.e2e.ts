@@ -95,7 +95,7 @@ test("shows the announcing node of a working Service, and the cluster overview",
   expect(status.addresses).toContainEqual(expect.objectContaining({ address, node, services: `${ns}/first` }));
   expect(status.nodes.map(({ speaker }) => speaker)).toEqual(lab.nodes.map(() => "runs"));
   expect(status.problems).toHaveLength(3);
-  expect(await run("status")).toContain(`✗ svc/second in ${ns}`);
+  expect(await run("status")).toMatch(new RegExp(`^<pending> +${ns}/second +PoolExhausted`, "m"));
 }, 60_000);
 
 test("runs in the controller's pod for read commands, and says where to run those that its account may not", async () => {

@@ -158,7 +158,7 @@ test("names the ready endpoints on a dead holder, also after the speakers' repor
   try {
     await runUntil("explain svc/pair", /✗ Endpoints +IPv4: ready on n2, n3\s+but n3 seems dead/);
     const text = await runUntil("status", /^n3 +silent/m);
-    expect(text).toMatch(/Ready endpoints of diagnosis\/pair .* n3 seems dead.*turn on markPodsNotReady/);
+    expect(text).toMatch(/Ready endpoints .* n3 seems dead.*turn on markPodsNotReady.*\n +diagnosis\/pair/);
   } finally {
     await lab.plugCable("n3");
     await tenant.remove("pair");
