@@ -5,9 +5,9 @@
 
 import { vipsOfService } from "../controller/allocation/allocations.ts";
 import { isManagedByBerth } from "../controller/plan/plan.ts";
-import { FIELD_MANAGER } from "../controller/rules/other-writers.ts";
 import { type ClusterView, hasSpeakerLeaseExpired } from "../controller/view/view.ts";
 import type { BGPPeer } from "../lib/model/bgp/peer.ts";
+import { FIELD_MANAGER } from "../lib/model/meta.ts";
 import { type Service, type ServicePort, serviceKey } from "../lib/model/service.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
 import {

@@ -11,14 +11,12 @@ import { MOVE_TO_ANNOTATION } from "../../lib/model/virtual-ip.ts";
 import { run, waitFor, writeScript } from "../lab/host/run.ts";
 import { prepareToolchain } from "../lab/toolchain/toolchain.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
-import { HEALTHY_CLUSTER, speaker } from "./cluster.ts";
+import { HEALTHY_CLUSTER } from "./cluster.ts";
 import { startConnectProxy } from "./connect-proxy.ts";
 import { CliRunner } from "./program.ts";
 
 const fixture = (name: string) => join(import.meta.dirname, "../lib/kube/fixtures", name);
 const tls = { key: readFileSync(fixture("new-server.key")), cert: readFileSync(fixture("new-server.pem")) };
-/** A cluster whose speaker Leases do not expire during the tests. */
-const lasting = { ...HEALTHY_CLUSTER, leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)] };
 const CREDENTIAL = `printf '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"%s"}}'`;
 
 let program: CliRunner;
@@ -33,7 +31,7 @@ const sentHeaders = (name: string) => [...new Set(server.seen.map(({ headers }) 
 beforeAll(async () => {
   const { cluster } = await prepareToolchain(() => {});
   program = await CliRunner.lay();
-  server = await program.cluster("kubeconfig", lasting, { tls });
+  server = await program.cluster("kubeconfig", HEALTHY_CLUSTER, { tls });
   // Like many users' wrappers, this one leaves kubectl as its child. The cache directory marks our processes.
   writeScript(inDirectory("bin/kubectl"), `#!/bin/sh\n${cluster} kubectl "$@" --cache-dir=${inDirectory("mark")}\n`);
   mkdirSync(inDirectory("tmp"));
@@ -270,7 +268,7 @@ describe("kubectl's lifetime", () => {
     const cluster = await startFakeServer(({ method, url, body }, response) => {
       // The request is a merge patch, and its cancellation a JSON patch.
       if (method === "PATCH") annotations = JSON.parse(body).metadata?.annotations ?? {};
-      const items = fields(lasting)[lastSegment(url)];
+      const items = fields(HEALTHY_CLUSTER)[lastSegment(url)];
       const object = { ...vip, metadata: { ...fields(vip?.["metadata"]), annotations } };
       json(response, 200, url.includes("/virtualips/") ? object : { items });
     }, tls);

@@ -2,7 +2,6 @@
 import { expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { checkHolder } from "../../cli/explain/holder.ts";
-import { readCluster } from "../../cli/io/cluster.ts";
 import { renderStatus } from "../../cli/output/render.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
@@ -14,6 +13,7 @@ import {
   type Lists,
   loadSubject,
   node,
+  observe,
   pool,
   speaker,
   vip,
@@ -44,7 +44,7 @@ function largeCluster(layer2Nodes: number, leaseOf: (name: string) => Json | und
 async function doctor(lists: Lists) {
   const proxy = { mode: "nftables", strictARP: false };
   const environment = { version: "v1.36.0", proxy, daemonSets: [], isInstalled: true };
-  const findings = runChecks(await readCluster(fakeApiFor(lists)), environment);
+  const findings = runChecks(await observe(fakeApiFor(lists)), environment);
   return {
     messages: findings.map(({ message }) => message),
     problems: findings.filter(({ isGood }) => !isGood).map(({ message }) => message),
@@ -99,7 +99,7 @@ test("doctor reports lost connectivity only in layer 2, and other problems on ev
 
 test("status merges the rows of nodes in the same state, except with -o wide", async () => {
   const lists = largeCluster(32, (name) => (name === "n700" ? speaker(name, 120_000) : undefined));
-  const status = buildStatus(await readCluster(fakeApiFor(lists)));
+  const status = buildStatus(await observe(fakeApiFor(lists)));
   const nodeRows = (isWide: boolean) =>
     renderStatus(status, isWide, 0, (_, text) => text)
       .split("\n")

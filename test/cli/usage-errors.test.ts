@@ -2,14 +2,11 @@
 import { mkdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect } from "@jest/globals";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, service, speaker } from "./cluster.ts";
+import { HEALTHY_CLUSTER, service } from "./cluster.ts";
 import { CliRunner } from "./program.ts";
 
 /** The user name of a controller pod. */
 const POD = "system:serviceaccount:berth-system:berth-controller";
-
-/** A cluster whose speaker Leases do not expire during the tests. */
-const lasting = { ...HEALTHY_CLUSTER, leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)] };
 
 type Case = readonly [args: string, code: 1 | 2, said: string];
 
@@ -26,7 +23,7 @@ describe("reports user errors", () => {
       user: "system:serviceaccount:ci:deployer",
       refused: ["GET", "PATCH"],
     });
-    await program.cluster("pod", lasting, { user: POD, refused: ["PATCH"] });
+    await program.cluster("pod", HEALTHY_CLUSTER, { user: POD, refused: ["PATCH"] });
     await program.cluster("without-berth", { services: [], nodes: [], namespaces: [], leases: [], daemonsets: [] });
     const closed = await program.cluster("closed", {});
     await closed.close();

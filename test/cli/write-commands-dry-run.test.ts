@@ -2,14 +2,13 @@
 import { afterAll, beforeAll, expect } from "@jest/globals";
 import type { FakeServer } from "../lib/kube/fake-server.ts";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, node, pool, speaker } from "./cluster.ts";
+import { HEALTHY_CLUSTER, node, pool } from "./cluster.ts";
 import { CliRunner } from "./program.ts";
 
-/** The Service's address is no longer in its pool, and the Leases do not expire during the tests. */
+/** The Service's address is no longer in its pool. */
 const CLUSTER = {
   ...HEALTHY_CLUSTER,
   ippools: [pool("lan", ["10.0.0.20-10.0.0.21"])],
-  leases: [speaker("n1", -3_600_000), speaker("n2", -3_600_000)],
 };
 const TIMEOUT_MS = 300_000;
 
