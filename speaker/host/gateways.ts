@@ -52,8 +52,9 @@ interface DefaultRoute {
 
 function defaultRoutes4(routes: string): readonly DefaultRoute[] {
   return routes.split("\n").flatMap((line) => {
-    const [name = "", destination, gateway = "", flags = "0"] = line.split(/\s+/);
-    if (destination !== "00000000" || !usesGateway(flags) || !/^[0-9A-F]{8}$/i.test(gateway)) return [];
+    const [name = "", destination, gateway = "", flags = "0", , , , mask] = line.split(/\s+/);
+    const isDefault = destination === "00000000" && mask === "00000000";
+    if (!isDefault || !usesGateway(flags) || !/^[0-9A-F]{8}$/i.test(gateway)) return [];
     // The address is in host byte order, which is little-endian on every platform that Berth is built for.
     return [{ name, gateway: ipFromBytes(Uint8Array.fromHex(gateway).reverse()) }];
   });

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseInterfaces, serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
-import { parseGateways, withGateways } from "../../../speaker/host/gateways.ts";
+import { listDefaultGateways, parseGateways, withGateways } from "../../../speaker/host/gateways.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
-const route4 = (name: string, destination: string, gateway: string, flags: string): string =>
-  `${name}\t${destination}\t${gateway}\t${flags}\t0\t0\t0\t00000000\t0\t0\t0`;
+const route4 = (name: string, destination: string, gateway: string, flags: string, mask = "00000000"): string =>
+  `${name}\t${destination}\t${gateway}\t${flags}\t0\t0\t0\t${mask}\t0\t0\t0`;
 const ZERO = "0".repeat(32);
 const route6 = (destination: string, length: string, gateway: string, flags: string, name: string): string =>
   `${destination} ${length} ${ZERO} 00 ${gateway} 00000400 00000001 00000000 ${flags}     ${name}`;
@@ -65,4 +65,13 @@ test("the Lease lists every default gateway of an interface, except link-local o
   const interfaces = usableInterfaces(withGateways(links, [HEAD, ...four].join("\n"), six.join("\n")));
   const published = parseInterfaces(serializeInterfaces({ interfaces }));
   expect(published.map(({ gateways }) => gateways)).toEqual([["10.0.0.1", "10.0.0.2", "fd00::1"], undefined]);
+});
+
+test("the routes 0.0.0.0/1 and ::/1, which VPN clients add, are not default routes", () => {
+  const half4 = route4("eth0", "00000000", "0900000A", "0003", "00000080");
+  const half6 = route6(ZERO, "01", ROUTER, "0003", "eth0");
+  const four = [HEAD, half4, route4("eth0", "00000000", "0100000A", "0003")].join("\n");
+  expect(Object.fromEntries(parseGateways(four, half6))).toEqual({ eth0: { address4: "10.0.0.1", linkLocal: "" } });
+  expect(listDefaultGateways(four, half6)).toEqual(["10.0.0.1"]);
+  expect(listDefaultGateways(half4, half6)).toEqual([]);
 });
