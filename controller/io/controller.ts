@@ -8,7 +8,6 @@
 import { virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
-import { findCondition } from "../../lib/model/conditions.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
@@ -18,7 +17,6 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { beginCreation, endCreation, isClaimedByOtherService } from "../allocation/allocations.ts";
 import { formatNextAddresses } from "../allocation/next-addresses.ts";
-import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
 import * as metrics from "../metrics.ts";
 import { problemsReportedBySpeakers } from "../plan/address-warnings.ts";
@@ -36,6 +34,7 @@ import { ClusterState, type ClusterStateDeps } from "./cluster-state.ts";
 import { type ExecutorDeps, executePlan } from "./executor.ts";
 import { PoolWriter } from "./pool-writer.ts";
 import { VipReconciler } from "./vip-reconciler.ts";
+import { logStatusWrite } from "./warnings.ts";
 
 export interface ControllerDeps extends Omit<ClusterStateDeps, "renewals"> {
   readonly leases: BgpReconcilerDeps["leases"];
@@ -112,7 +111,7 @@ export class Controller {
       observe: (observation) => this.#cluster.observe(observation, deps.clock.monotonicMs()),
       warn: ({ meta }, reason, message) =>
         deps.warn({ kind: "Service", apiVersion: "v1", meta, reason, action: "AssignAddress", message }),
-      onStatusWritten: (service) => this.#logStatusWrite(service),
+      onStatusWritten: (service) => logStatusWrite(deps.log, service),
       onAddressReleased: (address) => this.#vipReconciler.reportRelease(address, "released"),
     };
   }
@@ -346,18 +345,6 @@ export class Controller {
       if (endPendingWrites(allocations, key) || freed || mayOtherServiceBeWaiting) this.#deps.enqueue("freed");
       metrics.reconcileSeconds.observe({}, (this.#deps.clock.monotonicMs() - started) / 1000);
     }
-  }
-
-  /**
-   * Logs assignments and releases. Any other status write reports a problem, which is logged when its warning is sent.
-   */
-  #logStatusWrite({ meta, ingress, conditions }: Service): void {
-    const condition = findCondition(conditions, ASSIGNED_CONDITION);
-    if (condition !== undefined && condition.reason !== "Assigned") return;
-    const fields = { service: serviceKey(meta), addresses: ingress.map(({ ip }) => ip) };
-    if (condition === undefined)
-      this.#deps.log.info({ ...fields, reason: "released" }, "Service is no longer managed by Berth");
-    else this.#deps.log.info({ ...fields, reason: condition.reason }, condition.message);
   }
 
   /**

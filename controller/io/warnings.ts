@@ -5,11 +5,14 @@
 import { createHash } from "node:crypto";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
 import type { Json } from "../../lib/model/decode.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
+import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import { eventsDropped } from "../metrics.ts";
 import {
   admitEvent,
@@ -70,4 +73,13 @@ function eventName({ meta, reason, message }: Warning): string {
   const text = JSON.stringify([meta.uid, reason, truncateToBytes(message, NOTE_MAX_BYTES)]);
   const hash = createHash("sha256").update(text).digest("hex");
   return `${meta.name.slice(0, MAX_NAME_PREFIX_LENGTH)}.${hash.slice(0, 16)}`;
+}
+
+/** Logs assignments and releases. Any other status write reports a problem, which is logged when its warning is sent. */
+export function logStatusWrite(log: Logger, { meta, ingress, conditions }: Service): void {
+  const condition = findCondition(conditions, ASSIGNED_CONDITION);
+  if (condition !== undefined && condition.reason !== "Assigned") return;
+  const fields = { service: serviceKey(meta), addresses: ingress.map(({ ip }) => ip) };
+  if (condition === undefined) log.info({ ...fields, reason: "released" }, "Service is no longer managed by Berth");
+  else log.info({ ...fields, reason: condition.reason }, condition.message);
 }
