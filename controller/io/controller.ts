@@ -5,7 +5,7 @@
  * "pending" while its request is not fully met. A "reminder" is a warning event that is repeated while its cause lasts.
  */
 
-import { virtualIpName } from "../../lib/address/ip.ts";
+import { type Ip, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
@@ -25,6 +25,7 @@ import type { Warning } from "../plan/events.ts";
 import { addressReminders, noSpeakerReminder, serviceReminders, vipReminders } from "../plan/ongoing-warnings.ts";
 import { isStatusRepair, planService } from "../plan/plan.ts";
 import { PendingQueue } from "../queue/pending-queue.ts";
+import { PoolSettling } from "../queue/pool-settling.ts";
 import { type Reminder, Reminders } from "../queue/reminders.ts";
 import { VipLocks } from "../queue/vip-locks.ts";
 import { FIELD_MANAGER, otherWriterMessage } from "../rules/other-writers.ts";
@@ -75,6 +76,7 @@ export class Controller {
   /** The dependencies that all reconciles share. */
   readonly #executorDeps: Omit<ExecutorDeps, "isOutdated">;
   readonly #pending = new PendingQueue();
+  readonly #poolSettling = new PoolSettling();
   readonly #reminders = new Reminders();
   readonly #vipLocks = new VipLocks();
   /** When each Service's status was last repaired. Bounded because the sweep removes old entries. */
@@ -124,6 +126,7 @@ export class Controller {
     this.#active = true;
     this.#activeSinceMs = this.#deps.clock.monotonicMs();
     this.#lacksSpeakers = false;
+    this.#poolSettling.restart(this.#activeSinceMs);
     // The BGP reports come first, because `load` can already release addresses.
     this.#bgp.load();
     this.#cluster.load();
@@ -155,6 +158,8 @@ export class Controller {
   }
 
   onPool(name: string): void {
+    if (this.#deps.pools.get(name)?.meta.generation !== this.#cluster.pools.get(name)?.pool.meta.generation)
+      this.#poolSettling.restart(this.#deps.clock.monotonicMs());
     if (this.#active) this.#cluster.onPool(name);
     else this.#cluster.rememberPool(name);
   }
@@ -221,6 +226,7 @@ export class Controller {
       if (now - repairedMs >= REPAIR_MEMORY_MS) this.#lastRepairMs.delete(key);
     if (!this.#active) return;
     this.#cluster.sweep(now);
+    if (this.#poolSettling.expire(now)) this.#deps.enqueue("waiting");
     const speakerSeenMs = Math.max(this.renewals.latestRenewalMs, this.#activeSinceMs);
     const lacksSpeakers = now - speakerSeenMs >= NO_SPEAKER_MS && this.#deps.nodes.list().length > 0;
     if (lacksSpeakers !== this.#lacksSpeakers) {
@@ -292,7 +298,8 @@ export class Controller {
     const { allocations } = context;
     const service = this.#cluster.services.get(key);
     const wallMs = this.#deps.clock.wallMs();
-    const plan = planService({ key, service, context, classLess: this.#deps.classLess, wallMs });
+    const mayGetPool = (ip: Ip) => this.#poolSettling.mayGetPool(ip, this.#deps.nodes.list());
+    const plan = planService({ key, service, context, classLess: this.#deps.classLess, wallMs, mayGetPool });
     metrics.reconciles.inc({ outcome: plan.outcome });
     const { outcome, isPending: waits, effects } = plan;
     this.#deps.log.debug(

@@ -8,7 +8,7 @@
  * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
  * fully met.
  */
-import { formatIp, parseIp, virtualIpName } from "../../lib/address/ip.ts";
+import { formatIp, type Ip, parseIp, sameIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import { LB_CLASS, SERVICE_FINALIZER } from "../../lib/model/meta.ts";
 import { type Ingress, type Service, serviceKey } from "../../lib/model/service.ts";
@@ -16,8 +16,16 @@ import { truncateToBytes } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Result } from "../../lib/runtime/result.ts";
 import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
-import { MAX_PROBLEM_BYTES, priorEntries, withoutPriorNote, withPriorNote } from "../allocation/prior-status.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import {
+  MAX_PROBLEM_BYTES,
+  priorEntries,
+  priorIps,
+  withoutPriorNote,
+  withPriorNote,
+} from "../allocation/prior-status.ts";
 import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../allocation/published.ts";
+import { POOL_SETTLE_MS } from "../queue/pool-settling.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, parseRequest, sharingKeyOf } from "../rules/requests.ts";
@@ -57,6 +65,8 @@ export interface PlanInput {
    * host outside the cluster uses it.
    */
   readonly wallMs: number;
+  /** Whether a pool that contains this address may be about to arrive. If absent, none is expected. */
+  readonly mayGetPool?: (ip: Ip) => boolean;
 }
 
 /**
@@ -103,7 +113,8 @@ function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
   );
 }
 
-function planAssignment(service: Service, stale: readonly VirtualIP[], { context, wallMs }: PlanInput): Plan {
+function planAssignment(service: Service, stale: readonly VirtualIP[], input: PlanInput): Plan {
+  const { context, wallMs } = input;
   const request = parseRequest(service);
   // If another Service with the same sharing key is being assigned an address, wait: this one may be able to join it.
   const sharingKey = sharingKeyOf(service) ?? "";
@@ -117,6 +128,8 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
   const decisions = request.ok
     ? decideFamilies(context, service, request.value)
     : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
+  const waiting = planWaitForPool(service, decisions, input);
+  if (waiting !== undefined) return waiting;
   const validRequest = request.ok ? request.value : undefined;
   const ingress = decisions.flatMap((decision) => (decision.type === "none" ? [] : [ingressOf(formatIp(decision.ip))]));
   const kept = new Set(
@@ -165,6 +178,26 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], { context
     requestFingerprint: fingerprintRequest(service, request, decisions),
     requestedVips,
   };
+}
+
+/**
+ * Leaves a Service untouched while the decisions would drop an address that another load balancer assigned, and a pool
+ * with that address may still arrive. The other IP family waits too, since publishing it would drop the address as well.
+ */
+function planWaitForPool(
+  service: Service,
+  decisions: readonly FamilyDecision[],
+  { context, mayGetPool }: PlanInput,
+): Plan | undefined {
+  if (decisions.every(({ type }) => type === "none") || ownVips(context, service).length > 0) return undefined;
+  const prior = priorIps(service);
+  const replaced = decisions
+    .filter((decision) => decision.type === "none" || !prior.some((ip) => sameIp(ip, decision.ip)))
+    .flatMap(({ family }) => prior.filter((ip) => ip.family === family));
+  const awaited = replaced.find((ip) => poolOf(context.allocations.allocator, ip) === undefined && mayGetPool?.(ip));
+  if (awaited === undefined) return undefined;
+  const message = `Another load balancer assigned ${formatIp(awaited)}, which is in no IPPool. Add it to one, or the Service loses it once no IPPool has changed for ${POOL_SETTLE_MS / 1000} s`;
+  return { effects: [], outcome: "not-assigned", isPending: true, notices: [{ reason: "AddressNotInPool", message }] };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Tests migration from MetalLB: its annotations work unchanged, and every Service keeps its address. */
 import { describe, expect, test } from "@jest/globals";
+import { POOL_SETTLE_MS } from "../../../../controller/queue/pool-settling.ts";
 import { clearForeignHost, reportForeignHost } from "../foreign-host.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
@@ -53,7 +54,7 @@ describe("keeps addresses that MetalLB assigned", () => {
     expect(scene.addresses("web")).toEqual(["10.0.9.9"]);
     expect(scene.serviceCondition("web")).toMatch(/^PoolNotAllowed: /);
     scene.pool("first", ["10.0.1.1/32"]);
-    await scene.settle();
+    await scene.settle(POOL_SETTLE_MS);
     expect(scene.addresses("web")).toEqual(["10.0.1.1"]);
   });
 
@@ -88,6 +89,103 @@ describe("keeps addresses that MetalLB assigned", () => {
     scene.restart();
     await scene.settle();
     expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.2"], b: ["10.0.0.1"] });
+  });
+});
+
+describe("pools that arrive one by one", () => {
+  const HAD = { a: ["10.0.0.7"], b: ["10.0.1.53"], c: ["10.0.2.9"] };
+  const BOTH = ["10.0.0.7", "fd99::7"];
+
+  /** A controller that has been running without pools for a long time. */
+  async function withoutPools(): Promise<TestCluster> {
+    const scene = new TestCluster();
+    for (const [name, ips] of Object.entries(HAD)) {
+      scene.service(name);
+      scene.overwriteStatus(name, ips);
+    }
+    await scene.settle(10 * POOL_SETTLE_MS);
+    return scene;
+  }
+
+  async function addPool(scene: TestCluster, subnet: number): Promise<void> {
+    scene.pool(`pool-${subnet}`, [`10.0.${subnet}.1-10.0.${subnet}.99`]);
+    await scene.settle(POOL_SETTLE_MS - 1);
+  }
+
+  test("renumber no Service, and each address is adopted as soon as its pool exists", async () => {
+    const scene = await withoutPools();
+    for (const subnet of [0, 1, 2]) {
+      await addPool(scene, subnet);
+      expect(addressesOf(scene, "a", "b", "c")).toEqual(HAD);
+      expect(scene.vipTable()).toHaveLength(subnet + 1);
+    }
+  });
+
+  test("renumber no Service if the controller restarts in between", async () => {
+    const scene = await withoutPools();
+    await addPool(scene, 0);
+    scene.restart();
+    await scene.settle(POOL_SETTLE_MS - 1);
+    await addPool(scene, 1);
+    expect(scene.serviceCondition("b")).toBe("Assigned: 10.0.1.53 from IPPool pool-1");
+  });
+
+  test("renumber no Service if an edit of an older pool comes first", async () => {
+    const scene = await withoutPools();
+    scene.pool("old", ["10.0.9.1-10.0.9.9"], { autoAssign: false });
+    await scene.settle(10 * POOL_SETTLE_MS);
+    scene.editPool("old", { autoAssign: true });
+    await scene.settle(POOL_SETTLE_MS - 1);
+    await addPool(scene, 1);
+    expect(scene.serviceCondition("b")).toBe("Assigned: 10.0.1.53 from IPPool pool-1");
+  });
+
+  test.each([
+    ["PreferDualStack", {}],
+    ["RequireDualStack", {}],
+    ["PreferDualStack", { "berth.dev/ips": "not-an-address" }],
+  ] as const)("leave a %s Service with annotations %j both addresses", async (policy, annotations) => {
+    const scene = new TestCluster();
+    scene.service("web", { families: ["IPv4", "IPv6"], policy, annotations });
+    scene.overwriteStatus("web", BOTH);
+    await addPool(scene, 0);
+    expect(scene.addresses("web")).toEqual(BOTH);
+    scene.pool("six", ["fd99::1-fd99::f"]);
+    await scene.settle(1);
+    expect(scene.addresses("web")).toEqual(BOTH);
+    expect(scene.vipTable()).toHaveLength(2);
+  });
+
+  test("do not delay a Service that has no address to lose", async () => {
+    const scene = await withoutPools();
+    scene.node("n1", "10.0.5.1");
+    for (const name of ["new", "k3s"]) scene.service(name);
+    scene.overwriteStatus("k3s", ["10.0.5.1"]);
+    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
+    await scene.settle(0);
+    for (const name of ["new", "k3s"]) expect(scene.serviceCondition(name)).toMatch(/^Assigned: 10.0.0./);
+  });
+
+  test("do not take its address from a Service whose status and condition were overwritten", async () => {
+    const scene = new TestCluster();
+    scene.service("web");
+    await addPool(scene, 0);
+    const status = { conditions: null, loadBalancer: { ingress: [{ ip: "10.0.9.9" }] } };
+    const path = "/api/v1/namespaces/default/services/web/status";
+    scene.api.call({ verb: "patch", path, body: { status }, patch: "merge" });
+    await addPool(scene, 1);
+    expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
+  });
+
+  test("delay, with a warning, the replacement of an address whose pool never comes", async () => {
+    const scene = await withoutPools();
+    await addPool(scene, 0);
+    expect(scene.warnings.filter(({ meta }) => meta.name === "b").at(-1)).toMatchObject({
+      reason: "AddressNotInPool",
+      message: expect.stringContaining("10.0.1.53, which is in no IPPool"),
+    });
+    await scene.settle(1);
+    expect(addressesOf(scene, "b", "c")).toEqual({ b: ["10.0.0.1"], c: ["10.0.0.2"] });
   });
 });
 
