@@ -11,7 +11,7 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { ALL_NODES, documented, ROUTER_HOSTS } from "./bgp-network.ts";
 import { installMetallb, metallbNamespace, metallbObject, uninstallMetallb } from "./metallb.ts";
-import { followMigrationSteps, importMetallb } from "./migration-steps.ts";
+import { documentedSteps, UserShell } from "./migration-steps.ts";
 import { Tenant } from "./tenant.ts";
 
 const PASSWORD = "ge'heim$1";
@@ -23,6 +23,7 @@ let berth: Berth;
 let tenant: Tenant;
 let metallb: Metallb;
 let router: Router;
+let shell: UserShell;
 
 function configuration(peerAddress: string): readonly object[] {
   const peer = { myASN: 64512, peerASN: 64500 };
@@ -45,6 +46,7 @@ beforeAll(async () => {
   lab = shared.lab;
   berth = new Berth(lab);
   tenant = new Tenant(berth, "migration-bgp");
+  shell = await UserShell.open(lab);
   const host = lab.host(ROUTER_HOSTS.frr);
   await createRemoteSegment([host]);
   const config = documented("frr").replace(" bgp listen", (line) => ` neighbor nodes password ${PASSWORD}\n${line}`);
@@ -62,6 +64,7 @@ beforeAll(async () => {
 }, 1_500_000);
 
 afterAll(async () => {
+  shell.close();
   await uninstallMetallb(berth, metallb);
   await router.stop();
   await removeRemoteSegment([lab.host(ROUTER_HOSTS.frr)]);
@@ -99,14 +102,16 @@ test("the router gets the same routes from Berth, and each node's session ends o
   await expectAnnounced(address);
   const dropsBefore = router.sessionDrops;
 
-  const pools = await importMetallb(lab);
+  const [convert, prepare, switchOver] = documentedSteps("From MetalLB").commands;
+  await shell.run(convert);
+  const pools = shell.readFile("pools.yaml");
   expect(pools).not.toContain("heim");
-  await followMigrationSteps(lab, pools, async () => {
-    for (const command of pools.match(/(?<=^# )kubectl .* create secret .*/gm) ?? [])
-      await runOrThrow(["sh", "-c", command]);
-    await berth.kubectl("apply", "-f", PERMISSION);
-  });
+  // This test takes the way without Helm.
+  await shell.run(prepare?.map((command) => command.replace(/^helm install .*/, "kubectl apply -f deploy/berth.yaml")));
   await berth.ready();
+  await shell.run(pools.match(/(?<=^# )kubectl .* create secret .*/gm) ?? []);
+  await berth.kubectl("apply", "-f", PERMISSION);
+  await shell.run(switchOver);
   await uninstallMetallb(berth, metallb);
 
   expect(await tenant.address("web")).toBe(address);
@@ -117,7 +122,7 @@ test("the router gets the same routes from Berth, and each node's session ends o
 }, 600_000);
 
 test("the API server accepts the import of every MetalLB field", async () => {
-  const input = await importMetallb(lab, join(root, "test/cli/import/every-field.yaml"));
+  const input = await shell.run([`kubectl berth import metallb ${join(root, "test/cli/import/every-field.yaml")}`]);
   const output = await runOrThrow([lab.kubectlPath, "apply", "--dry-run=server", "-o=name", "-f", "-"], { input });
   expect(output).toContain("bgppeer.berth.dev/router");
 }, 60_000);

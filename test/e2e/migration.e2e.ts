@@ -1,4 +1,4 @@
-/** Migrates from a real MetalLB to Berth with the commands from docs/migrating.md. */
+/** Tries Berth beside a real MetalLB and then migrates to it, with the commands from docs/migrating.md. */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { archivePath } from "../../scripts/image/names.ts";
 import { type Metallb, prepareMetallb } from "../lab/addons/metallb.ts";
@@ -7,12 +7,15 @@ import { type SharedLab, withLab } from "../lab/shared.ts";
 import { Berth, manifestPath, target } from "./berth.ts";
 import type { ServiceOptions } from "./manifests.ts";
 import { installMetallb, metallbObject, uninstallMetallb } from "./metallb.ts";
-import { followMigrationSteps, importMetallb } from "./migration-steps.ts";
+import { documentedSteps, UserShell } from "./migration-steps.ts";
 import { Tenant } from "./tenant.ts";
 
+const WORK_ONLY = { priority: 1, serviceSelectors: [{ matchLabels: { use: "work" } }] };
+/** The pools are applied in this order, so "home" could give every Service a new address before the others exist. */
 const CONFIGURATION = [
   metallbObject("IPAddressPool", "home", { addresses: ["10.99.0.160-10.99.0.169", "fd99::160/124"] }),
   metallbObject("IPAddressPool", "reserved", { addresses: ["10.99.0.172/30"], autoAssign: false }),
+  metallbObject("IPAddressPool", "work", { addresses: ["10.99.0.180/30"], serviceAllocation: WORK_ONLY }),
   metallbObject("L2Advertisement", "all", {}),
 ];
 
@@ -22,6 +25,7 @@ const SERVICES: Readonly<Record<string, ServiceOptions>> = {
   both: { families: "RequireDualStack" },
   local: { policy: "Local" },
   reserved: { annotations: { "metallb.universe.tf/address-pool": "reserved" } },
+  work: { labels: { use: "work" } },
   http: { annotations: sharing },
   more: { annotations: sharing, ports: [8080] },
 };
@@ -32,6 +36,7 @@ let lab: Lab;
 let berth: Berth;
 let tenant: Tenant;
 let metallb: Metallb;
+let shell: UserShell;
 
 beforeAll(async () => {
   metallb = await prepareMetallb();
@@ -39,6 +44,7 @@ beforeAll(async () => {
   lab = shared.lab;
   berth = new Berth(lab);
   tenant = new Tenant(berth, "migration");
+  shell = await UserShell.open(lab);
   // Remove what an earlier test left installed.
   await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
   await installMetallb(berth, metallb, CONFIGURATION);
@@ -54,6 +60,8 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await uninstallMetallb(berth, metallb);
+  await shell.run(["helm uninstall berth -n berth-system --wait --ignore-not-found"]);
+  shell.close();
   await berth.install();
   await tenant.clear();
   await shared.release();
@@ -61,20 +69,60 @@ afterAll(async () => {
 
 const addresses = () => Promise.all(names.map((name) => tenant.addresses(name, name === "both" ? 2 : 1)));
 
+async function reachableAddresses(): Promise<readonly string[]> {
+  const all = [...new Set((await addresses()).flat())];
+  await Promise.all(all.map((address) => berth.waitUntilReachable("c1", target(address))));
+  return all;
+}
+
+test("during a trial, Berth serves one Service and MetalLB's Services are undisturbed", async () => {
+  const { commands, manifest } = documentedSteps("Try Berth beside MetalLB");
+  const [install, uninstall] = commands;
+  const clients = (await reachableAddresses()).map((address) => lab.connect("c1", target(address), { everyMs: 200 }));
+  const objects = () => Promise.all(names.map((name) => berth.service(name, tenant.ns)));
+  const before = await objects();
+  const inNamespace = (command: string) => command.replace(/^kubectl/, `kubectl -n ${tenant.ns}`);
+
+  await shell.run(install);
+  await shell.run([inNamespace(`kubectl apply -f - <<EOF\n${manifest}EOF`)]);
+  const address = await tenant.address("trial");
+  expect(address).toMatch(/^10\.99\.0\.24[0-5]$/);
+  await tenant.expectReachable(address);
+  expect(await berth.replyingMacs(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
+  await berth.apply(tenant.serviceManifest("later"));
+  expect(await tenant.address("later")).toBe("10.99.0.160");
+  await berth.waitUntilReachable("c1", target("10.99.0.160"));
+  expect((await berth.vips()).map(({ spec }) => spec.address)).toEqual([address]);
+  await tenant.remove("later");
+  await shell.run(uninstall?.map(inNamespace));
+
+  for (const summary of await Promise.all(clients.map((client) => client.finish())))
+    expect(summary).toMatchObject({ failed: 0, errors: {} });
+  expect(await objects()).toEqual(before);
+}, 600_000);
+
 test("every Service keeps its addresses throughout, and in the end only Berth announces them", async () => {
   const before = await addresses();
-  const all = [...new Set(before.flat())];
-  for (const address of all) await berth.waitUntilReachable("c1", target(address));
+  expect(before[names.indexOf("work")]).toEqual(["10.99.0.180"]);
+  const all = await reachableAddresses();
+  const [convert, prepare, switchOver] = documentedSteps("From MetalLB").commands;
+  const clients = all.map((address) => lab.connect("c1", target(address), { everyMs: 200 }));
   const watches = names.map((name) => tenant.watchAddresses(name));
   try {
-    await followMigrationSteps(lab, await importMetallb(lab));
-    await berth.ready();
-    await uninstallMetallb(berth, metallb);
+    await shell.run(convert);
+    await shell.run(prepare);
+    // Until the switch, MetalLB's speakers serve every address.
+    for (const summary of await Promise.all(clients.map((client) => client.finish())))
+      expect(summary).toMatchObject({ failed: 0, errors: {} });
+    await shell.run(switchOver);
+    await Promise.all(all.map((a) => berth.holder(a)));
     await tenant.expectReachable(...all);
+    await uninstallMetallb(berth, metallb);
   } finally {
     await Promise.all(watches.map((watch) => watch.stop()));
   }
   expect(watches.map(({ lines }) => [...new Set(lines)])).toEqual(before.map((own) => [own.join(" ")]));
+  await tenant.expectReachable(...all);
   for (const address of all)
     expect(await berth.replyingMacs(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
 }, 600_000);
