@@ -21,7 +21,9 @@ const processors: readonly Processor[] = [
     nodeArch: "x64",
     triplet: "x86_64-linux-gnu",
     loader: "/lib64/ld-linux-x86-64.so.2",
-    oldestCpu: "Nehalem",
+    // A common default for virtual machines. It lacks x86-64-v2, for which koffi is compiled, so some of koffi's
+    // features, such as structs with explicit alignment, crash on it.
+    oldestCpu: "kvm64",
   },
   {
     architecture: "arm64",

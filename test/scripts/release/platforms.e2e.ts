@@ -1,4 +1,4 @@
-/** Checks the contents of the multi-platform image archive, and that a Raspberry Pi's CPU can run it. */
+/** Checks the contents of the multi-platform image archive, and that the oldest CPUs can run it. */
 import { execFileSync } from "node:child_process";
 import {
   closeSync,
@@ -97,13 +97,18 @@ test.each(["amd64", "arm64"])("all native code in the %s image is for that archi
   expect(new Set(native)).toEqual(new Set([machines[architecture]]));
 });
 
-// Raspberry Pi 4 and 3. On an arm64 machine, both cases run on the machine's own CPU.
-describe.each(["cortex-a72", "cortex-a53"])("on a %s", (model) => {
-  const [arm64] = parsePlatforms("linux/arm64") ?? [];
+// Raspberry Pi 4 and 3, and a virtual machine without x86-64-v2. This machine's own architecture is emulated too.
+describe.each([
+  ["cortex-a72", "arm64"],
+  ["cortex-a53", "arm64"],
+  ["kvm64", "amd64"],
+])("on a %s", (oldestCpu, architecture) => {
+  const [platform] = parsePlatforms(architecture) ?? [];
+  if (platform === undefined) throw new Error(`${architecture} is not supported`);
   const node = (...args: readonly string[]): string => {
-    const start = arm64 === undefined ? [] : emulatorPrefix({ ...arm64, oldestCpu: model }, tree("arm64"));
-    const [program = "", ...rest] = [...start, join(tree("arm64"), "usr/local/bin/node"), ...args];
-    return execFileSync(program, rest, { cwd: join(tree("arm64"), "app"), encoding: "utf8" });
+    const start = emulatorPrefix({ ...platform, native: false, oldestCpu }, tree(architecture));
+    const [program = "", ...rest] = [...start, join(tree(architecture), "usr/local/bin/node"), ...args];
+    return execFileSync(program, rest, { cwd: join(tree(architecture), "app"), encoding: "utf8" });
   };
 
   test.each(["controller", "speaker"])("the %s starts", (program) => {
@@ -114,7 +119,7 @@ describe.each(["cortex-a72", "cortex-a53"])("on a %s", (model) => {
     const script = `const libc = require("koffi").load("libc.so.6");
       const text = libc.func("size_t strlen(const char *)")("berth");
       console.log(process.arch, Number(text), typeof require("raw-socket").createSocket);`;
-    expect(node("--eval", script)).toBe("arm64 5 function\n");
+    expect(node("--eval", script)).toBe(`${platform.nodeArch} 5 function\n`);
   });
 });
 
