@@ -81,8 +81,9 @@ describe.each([
     expect(await release.uids()).toMatchObject(uids);
   }, 300_000);
 
-  test("an invalid entry fails the upgrade with the reason, and changes no pool", async () => {
-    const before = await pools();
+  test("an invalid entry fails the upgrade with the reason, and changes neither a pool nor the release", async () => {
+    const state = async () => [await pools(), await helm("history", "berth")];
+    const before = await state();
     const invalid = setPools(
       { name: "valid", addresses: ["10.99.0.242"] },
       { name: "reversed", addresses: ["10.99.0.250-10.99.0.243"] },
@@ -93,13 +94,13 @@ describe.each([
     const { code, stdout, stderr } = await release.helm("upgrade", "berth", chartPath, "-n", namespace, invalid);
     expect(code).toBe(1);
     for (const reason of [
-      /pools\[1\].*swap the two addresses/,
+      /pools\[1\].*Swap the two addresses/,
       /pools\[2\].*autoassign/,
       /pools\[3\].*fd99::20/,
       /pools\[4\].*already used/,
     ])
       expect(stdout + stderr).toMatch(reason);
-    expect(await pools()).toEqual(before);
+    expect(await state()).toEqual(before);
   }, 200_000);
 
   test("rolls back to the first chart without disruption", async () => {

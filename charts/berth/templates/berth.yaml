@@ -3,6 +3,8 @@
 {{- include "berth.checkNamespace" . }}
 {{- $values := .Values }}
 {{- $keep := dict "helm.sh/resource-policy" "keep" }}
+{{- $lists := dict "IPPool" (dict "path" "pools" "entries" $values.pools) "BGPPeer" (dict "path" "bgp.peers" "entries" $values.bgp.peers) }}
+{{- $errors := "" }}
 {{- range regexSplit "(?m)^---$" (include "berth.file" (list . "berth.yaml")) -1 }}
 {{- $object := fromYaml . }}
 {{- $kind := get $object "kind" }}
@@ -42,6 +44,7 @@
   "BERTH_STRICT_EXCLUDE_LABEL" $values.speaker.strictExcludeLabel }}
 {{- include "berth.workload" (dict "object" $object "values" $values.speaker "env" $env "root" $) }}
 {{- else if eq $kind "CustomResourceDefinition" }}
+{{- with get $lists $object.spec.names.kind }}{{ $errors = print $errors (include "berth.validateList" (set . "crd" $object)) }}{{ end }}
 {{- $isIncluded = $values.crds.enabled }}
 {{- if $values.crds.keep }}{{ $_ := set $object.metadata "annotations" $keep }}{{ end }}
 {{- else if eq $kind "Namespace" }}
@@ -54,3 +57,4 @@
 {{ toYaml $object }}
 {{- end }}
 {{- end }}
+{{- with $errors }}{{ fail (print "invalid chart values. Nothing was changed." .) }}{{ end }}

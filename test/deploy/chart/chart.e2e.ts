@@ -255,12 +255,15 @@ describe("the chart", () => {
   });
 
   test("the pools Job gets the pools as text, and the controller's image and placement", async () => {
-    const pools = ["--set-json", 'pools=[{"name":"a","addresses":["$(POD_NAME)"]}]'];
+    const pools = ["--set-json", 'pools=[{"name":"a","addresses":["10.0.0.1"],"namespaces":["$(POD_NAME)"]}]'];
     const objects = await render(
       ["image.tag=v1", "imagePullSecrets[0].name=mine", "controller.nodeSelector.rack=a"],
       ...pools,
     );
-    const variable = { name: "BERTH_POOLS", value: '[{"addresses":["$$(POD_NAME)"],"name":"a"}]' };
+    const variable = {
+      name: "BERTH_POOLS",
+      value: '[{"addresses":["10.0.0.1"],"name":"a","namespaces":["$$(POD_NAME)"]}]',
+    };
     const container = { image: "localhost/berth:v1", env: expect.arrayContaining([variable]) };
     expect(objects["Job berth-pools"]).toMatchObject({
       spec: {
@@ -330,8 +333,9 @@ describe("the chart", () => {
     { set: "controller.logLevel=all", says: ["/controller/logLevel", "'debug', 'info', 'warn', 'error', 'silent'"] },
     { set: "loadBalancerClass=metallb", says: ["/loadBalancerClass", "'berth.dev/l2'"] },
     { set: "controller.replicas=-1", says: ["/controller/replicas", "want 0"] },
-    { set: "pools[0].name=default", says: ["/pools/0", "'addresses'"] },
-    { set: "bgp.peers[0].name=router", says: ["/bgp/peers/0", "'asn'"] },
+    { set: "pools[0].name=default", says: ["pools[0].addresses: is required"] },
+    { set: "bgp.peers[0].name=router", says: ["bgp.peers[0].asn: is required"] },
+    { set: "pools.name=default", says: ["/pools", "array"] },
     { set: "bgp.passwordSecrets={}", says: ["/bgp/passwordSecrets/0", "pattern"] },
     { set: "namespaceOverride=My_LB", says: ["/namespaceOverride", "My_LB"] },
     { set: "speaker.announceEvery=often", says: ["/speaker/announceEvery", "want integer"] },
