@@ -1,7 +1,7 @@
 # Empty values keep the defaults of the plain manifest, files/berth.yaml. Other values override them: maps are merged
 # key by key, and lists are replaced. A null value means the default.
 
-# The IPPools to apply after each install, upgrade and rollback. Each entry has a name and the fields of an IPPool's spec:
+# The IPPools to apply on each install, upgrade and rollback. Each entry has a name and the fields of an IPPool's spec:
 #   pools:
 #     - name: default
 #       addresses: [192.168.1.200-192.168.1.220]
@@ -121,7 +121,7 @@ prometheus:
 # the host network, where NetworkPolicies do not apply. With markPodsNotReady, the kubelets' port 10250 is allowed too.
 networkpolicies:
   enabled: false
-  # Port that the API server listens on, behind the `kubernetes` Service.
+  # Port that the API server listens on, behind the `kubernetes` Service. MicroK8s uses 16443.
   apiPort: 6443
 
 crds:

@@ -18,6 +18,16 @@ Arguments: pod (the controller's pod template, whose image, placement and securi
 {{- /* A rule that keeps the controllers apart could leave no node for the Job. */}}
 {{- $_ := unset $pod.affinity "podAntiAffinity" }}
 {{- $_ := mustMergeOverwrite $template.metadata.labels $labels }}
+{{- /*
+With --wait, Helm runs a post-upgrade hook only once every speaker is ready, which never happens while a node is off. So
+if an upgrade changes nothing but the two lists, the Job runs first. Otherwise it must run last, because it may need the
+upgrade's CRDs, permissions or pull Secrets. The chart's version does not count, since Flux can change it in every commit.
+*/}}
+{{- $values := .root.Values }}
+{{- $hasPeers := kindIs "slice" $values.bgp.peers }}
+{{- $otherValues := list (omit $values "pools" "bgp" "namespaceOverride") (omit $values.bgp "peers") }}
+{{- $setupHash := list $otherValues $hasPeers $container.image (.root.Files.Get "files/berth.yaml") | toJson | sha256sum }}
+{{- $installedHash := dig "metadata" "annotations" "berth.dev/helm-setup-hash" "" (lookup "v1" "ServiceAccount" $namespace "berth-pools") }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -25,6 +35,10 @@ metadata:
   name: berth-pools
   namespace: {{ quote $namespace }}
   labels: {{ toJson $labels }}
+  annotations:
+    # Argo CD ignores hooks when it looks for changes, so an edit of the lists must also change another object.
+    berth.dev/helm-lists-hash: {{ list $values.pools $values.bgp.peers | toJson | sha256sum | quote }}
+    berth.dev/helm-setup-hash: {{ quote $setupHash }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -34,7 +48,7 @@ metadata:
   labels: {{ toJson $labels }}
 rules:
   - apiGroups: [berth.dev]
-    resources: [ippools{{ if kindIs "slice" .root.Values.bgp.peers }}, bgppeers{{ end }}]
+    resources: [ippools{{ if $hasPeers }}, bgppeers{{ end }}]
     verbs: [list, create, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -53,7 +67,9 @@ metadata:
   namespace: {{ quote $namespace }}
   labels: {{ toJson $labels }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook: post-install,{{ eq $installedHash $setupHash | ternary "pre" "post" }}-upgrade,post-rollback
+    # Argo CD would otherwise run the Job as a PostSync hook, which also waits for every speaker.
+    argocd.argoproj.io/hook: Sync
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:

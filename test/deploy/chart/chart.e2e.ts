@@ -285,6 +285,48 @@ describe("the chart", () => {
     expect(await envOf(`pools=${pools}`)).toEqual([["env.BERTH_POOLS", pools]]);
   });
 
+  test.each(["pools[0].addresses[0]=10.0.0.2", "bgp.peers[0].asn=2"])(
+    "for Argo CD, which ignores hooks, the edit %s changes an object but restarts no pod",
+    async (edit) => {
+      const lists = ["pools[0].name=a,pools[0].addresses[0]=10.0.0.1", "bgp.peers[0].name=a,bgp.peers[0].asn=1"];
+      expect(differences(await render(lists, "--no-hooks"), await render([...lists, edit], "--no-hooks"))).toEqual([
+        expect.stringContaining("ServiceAccount berth-pools metadata.annotations.berth.dev/helm-lists-hash: "),
+      ]);
+    },
+  );
+
+  test("Argo CD runs the Job without waiting for the speakers, and Helm runs it last in a new cluster", async () => {
+    const annotations = {
+      "argocd.argoproj.io/hook": "Sync",
+      "helm.sh/hook": "post-install,post-upgrade,post-rollback",
+    };
+    expect(await render(ALL_OBJECTS)).toMatchObject({ "Job berth-pools": { metadata: { annotations } } });
+  });
+
+  test("the notes warn of a block that is off because it has no value", async () => {
+    const warningsFor = async (block: object | null) => {
+      const pool = { addresses: ["10.0.0.1"] };
+      const pools = [
+        { ...pool, name: "a", bgp: block },
+        { ...pool, name: "b", bgp: {}, l2: block },
+        { ...pool, name: "c", l2: null },
+      ];
+      const values = [
+        `pools=${JSON.stringify(pools)}`,
+        `bgp.peers=${JSON.stringify([{ name: "d", asn: 1, bfd: block }])}`,
+      ];
+      const output = await helm("install", "berth", chartPath, "--dry-run=client", `--set-json=${values.join(",")}`);
+      expect(output).toMatchObject({ code: 0 });
+      return output.stdout.match(/^Warning: .* is off/gm);
+    };
+    expect(await warningsFor({})).toBeNull();
+    expect(await warningsFor(null)).toEqual([
+      "Warning: in IPPool a, bgp has no value, so BGP is off",
+      "Warning: in IPPool b, l2 has no value, so layer 2 is off",
+      "Warning: in BGPPeer d, bfd has no value, so BFD is off",
+    ]);
+  });
+
   test("the speakers may read only the listed Secrets", async () => {
     const objects = await render(["bgp.passwordSecrets={a,b}"]);
     expect(objects["Role berth-speaker-bgp-passwords"]).toMatchObject({
