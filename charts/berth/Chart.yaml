@@ -1,6 +1,6 @@
 apiVersion: v2
 name: berth
-description: Load balancer for bare-metal Kubernetes that assigns Service IPs from a pool and announces each from an elected node by ARP or NDP
+description: Load balancer for bare-metal Kubernetes that assigns Service IPs from a pool and announces them by ARP, NDP or BGP
 type: application
 version: 0.1.0
 # Default image tag, used when image.tag is empty.

@@ -9,9 +9,11 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { load, loadAll } from "js-yaml";
 import { controllerCommand } from "../../../controller/flags.ts";
+import { fields, type Json } from "../../../lib/model/decode.ts";
 import { buildManifest } from "../../../scripts/deploy/manifest.ts";
 import { speakerCommand } from "../../../speaker/flags.ts";
 import { chartPath, type Helm, prepareHelm } from "../../lab/addons/helm.ts";
+import { templateWith } from "./cases.ts";
 
 type Objects = Readonly<Record<string, unknown>>;
 
@@ -341,9 +343,14 @@ describe("the chart", () => {
 
   test("the Flux, k3s and Argo CD examples in the manual have values that the chart accepts", async () => {
     const page = readFileSync(join(chartPath, "../../docs/install.md"), "utf8");
-    const examples = [...page.matchAll(/^ +(pools: .*)$/gm)].map(([, line = ""]) => JSON.stringify(load(line)));
-    expect(examples).toHaveLength(3);
-    for (const values of examples) expect(await render([], "--set-json", values)).toHaveProperty(["Job berth-pools"]);
+    const blocks = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text = ""]) => load(text) as Json);
+    const specOf = (kind: string) => fields(blocks.map(fields).find((block) => block["kind"] === kind)?.["spec"]);
+    const [flux, k3s, argo] = [specOf("HelmRelease"), specOf("HelmChart"), specOf("Application")];
+    const k3sValues = load(String(k3s["valuesContent"])) as Json;
+    for (const values of [flux["values"], k3sValues, fields(fields(argo["source"])["helm"])["valuesObject"]])
+      expect(objectsOf((await templateWith(helm, fields(values))).stdout)).toHaveProperty(["Job berth-pools"]);
+    expect(flux).toMatchObject({ install: { disableWait: true }, upgrade: { disableWait: true } });
+    expect([k3s["failurePolicy"], k3sValues]).toMatchObject(["abort", { crds: { keep: true } }]);
   });
 
   test("the PrometheusRule has the alerts of deploy/optional, with the user's labels", async () => {
