@@ -29,6 +29,8 @@ export interface Backends {
    * selector or its pods were not read.
    */
   readonly containerPorts: ReadonlyMap<string, readonly ServicePort[]>;
+  /** The Services whose selector matches no pod, by `namespace/name`. Absent if no pods were read. */
+  readonly withoutPods?: ReadonlySet<string>;
 }
 
 export interface Snapshot extends ClusterView, Backends {

@@ -21,7 +21,7 @@ const CILIUM_PROXY_LINK: Link = {
 
 /** @param deadEndpoints The result of `findDeadEndpoints` for this Service, which needs cluster-wide access. */
 export function trafficLinks(
-  { slices, containerPorts }: Backends,
+  { slices, containerPorts, withoutPods }: Backends,
   service: ServiceDetails,
   deadEndpoints: readonly DeadEndpointsRow[] = [],
 ): readonly Link[] {
@@ -34,7 +34,10 @@ export function trafficLinks(
     sourceRangesLink(service),
     ...service.ports.map((port) => portLink(service, port, ownSlices, declared)),
     ...(arePodsUnread ? [skippedLink("Pod ports", "you need permission to list pods")] : []),
-    deadEndpoints.reduce(withDeadNodes, endpointsLink(service, ownSlices)),
+    deadEndpoints.reduce(
+      withDeadNodes,
+      withoutPods?.has(key) && ownSlices.length === 0 ? noPodLink(service) : endpointsLink(service, ownSlices),
+    ),
   ];
 }
 
@@ -107,6 +110,12 @@ function portLink(
 export function formatPorts(ports: readonly ServicePort[]): string {
   const texts = ports.map(({ name, port, protocol }) => `${port}/${protocol}${name === "" ? "" : ` (${name})`}`);
   return joinWithLimit([...new Set(texts)], MAX_ITEMS_PER_LINE) || "no ports";
+}
+
+function noPodLink({ meta, selector }: ServiceDetails): Link {
+  const finding = `matches the selector ${formatSelector(selector)}`;
+  const wayOut = `No pod ${finding}. Start one, or compare spec.selector with the pods' labels: kubectl -n ${meta.namespace} get pods --show-labels`;
+  return { what: "Endpoints", state: "broken", lines: [`no pod ${finding}`], wayOut };
 }
 
 function endpointsLink(service: ServiceDetails, slices: readonly SliceDetails[]): Link {

@@ -148,15 +148,19 @@ export async function readSlices(api: KubeApi, services: readonly Service[]): Pr
 
 /** Reads the EndpointSlices of these Services and, if the account may list pods, the ports that their pods declare. */
 export async function readBackends(api: KubeApi, services: readonly Service[]): Promise<Backends> {
-  const readPorts = async ({ meta, selector }: Service) => {
+  const readPods = async ({ meta, selector }: Service) => {
     const labelSelector = formatSelector(selector);
     if (labelSelector === "") return [];
     const path = apiPath("v1", "pods", { namespace: meta.namespace });
     const pods = await unlessForbidden(listItems(api, path, { labelSelector }));
-    return pods === undefined ? [] : [[serviceKey(meta), pods.flatMap(parseContainerPorts)] as const];
+    return pods === undefined ? [] : [[serviceKey(meta), pods] as const];
   };
-  const [slices, ports] = await Promise.all([readSlices(api, services), Promise.all(services.map(readPorts))]);
-  return { slices, containerPorts: new Map(ports.flat()) };
+  const [slices, lists] = await Promise.all([readSlices(api, services), Promise.all(services.map(readPods))]);
+  return {
+    slices,
+    containerPorts: new Map(lists.flat().map(([key, pods]) => [key, pods.flatMap(parseContainerPorts)])),
+    withoutPods: new Set(lists.flat().flatMap(([key, pods]) => (pods.length === 0 ? [key] : []))),
+  };
 }
 
 async function listResource(api: KubeApi, apiVersion: string, resource: string): Promise<readonly Json[]> {

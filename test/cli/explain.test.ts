@@ -72,6 +72,13 @@ describe("explain for a Service", () => {
       "No pod is ready. Check the pods: kubectl -n default get pods -l app=web",
     ],
     [
+      "reports a selector that matches no pod",
+      { endpointslices: [], pods: [] },
+      ["Endpoints"],
+      "No pod matches the selector app=web. Start one, or compare spec.selector with the pods' labels: kubectl -n default get pods --show-labels",
+    ],
+    ["reports a pod that has no IP yet as not ready", { endpointslices: [] }, ["Endpoints"], "No pod is ready"],
+    [
       "reports that every node has the exclude label when the speakers honour it",
       {
         nodes: [node("n1", EXCLUDED), node("n2", EXCLUDED)],

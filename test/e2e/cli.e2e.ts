@@ -188,7 +188,7 @@ test("doctor finds exactly the three injected faults", async () => {
 test("explains a Service whose pods are gone", async () => {
   await berth.kubectl("-n", ns, "scale", "deployment/web", "--replicas=0");
   await lab.waitFor("explain to name the pods", async () =>
-    (await advice("first")).includes(`No pod is ready. Check the pods: kubectl -n ${ns} get pods`) ? true : undefined,
+    (await advice("first")).includes("No pod matches the selector app=web") ? true : undefined,
   );
   await berth.apply(backend("web", ["n2"], ns));
   await berth.rollout("web", ns);
