@@ -1,6 +1,8 @@
 /** Declares `kubectl berth explain` and `doctor`. */
 import { type Command, Option } from "commander";
 import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
+import { MAX_SERVICES_TESTED } from "../doctor/connections.ts";
+import { skipped } from "../doctor/finding.ts";
 import { renderFindings } from "../doctor/render.ts";
 import { renderExplanation } from "../explain/render.ts";
 import { observeCluster, withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
@@ -25,9 +27,13 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
 
   program
     .command("doctor")
-    .description("Check the cluster for problems, before or after installing Berth")
+    .summary("Check the cluster for problems, and open test connections to Services")
+    .description(
+      `Check the cluster for problems, before or after installing Berth. This opens a TCP connection from this machine to each of up to ${MAX_SERVICES_TESTED} Services and, if that fails, to its NodePort. It sends no data, so it cannot tell a Service from a transparent proxy`,
+    )
+    .option("--no-connect", "Do not connect to Services or NodePorts, only to the API server")
     .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))
-    .action(async ({ output }: OutputOptions) => {
+    .action(async ({ output, connect }: OutputOptions & { readonly connect: boolean }) => {
       const { api, sleep } = await openSession();
       // `true` allows a cluster in which Berth is not installed yet.
       const cluster = await withEndpointsOnDeadNodes(api, await observeCluster({ api, sleep }, true));
@@ -35,7 +41,9 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
       const findings = [
         ...runChecks(cluster, environment),
         ...(await checkBerthRollouts(api, cluster.namespace)),
-        ...(await checkReachability(api, cluster, dataPlaneHints(environment))),
+        ...(connect
+          ? await checkReachability(api, cluster, dataPlaneHints(environment))
+          : [skipped("Did not connect to any Service: --no-connect was given")]),
       ];
       printResult(output, findings, () => renderFindings(findings, colourise));
       if (findings.some((finding) => !finding.isGood)) process.exitCode = EXIT_DOCTOR_FOUND_PROBLEMS;

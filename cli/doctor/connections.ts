@@ -2,14 +2,19 @@
  * Chooses the Services to which `doctor` connects, and interprets the results. A NodePort uses the same node,
  * kube-proxy, CNI and pods as the Service's address, but not Berth's announcement. Comparing the two therefore shows on
  * which side a fault is.
+ *
+ * A completed handshake does not show who replied. A control connection to an unused port would not either, because many
+ * transparent proxies intercept only ports 80 and 443.
  */
 import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
+import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
+import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { findEntryPoint } from "../explain/holder.ts";
+import { announcingHolder, findEntryPoint } from "../explain/holder.ts";
 import {
   announcementRemedy,
   captureInstruction,
@@ -22,11 +27,16 @@ import { announcementLinks } from "../explain/service.ts";
 import { formatPorts, trafficLinks } from "../explain/traffic.ts";
 import type { PortMapping, ServiceDetails } from "../service-details.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { type Finding, skipped } from "./finding.ts";
+import { type Finding, skipped, warning } from "./finding.ts";
+import { listRunningSpeakers } from "./speakers.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
-const MAX_SERVICES_TESTED = 5;
+export const MAX_SERVICES_TESTED = 5;
 const MAX_NAMES_PER_MESSAGE = 8;
+
+const UNANNOUNCED_NOTE =
+  "no node is known to announce the address. A transparent proxy, another host or this machine's own kube-proxy may have accepted it, so test from another client";
+const DOUBT_NOTE = "which proves little, because an address that is not announced did too";
 
 export interface Target {
   readonly service: ServiceDetails;
@@ -102,16 +112,32 @@ export function describeConnections(
   const reachesCluster = tested.some(({ attempt, viaHolder, viaStandby }) =>
     [attempt, viaHolder, viaStandby].some(gotReply),
   );
+  const unannounced = tested.filter(
+    ({ attempt, address }) => attempt.outcome === "connected" && !mayBeAnnounced(snapshot, address),
+  );
   return tested.map((target) => {
     const { service, address, port, attempt } = target;
     const subject = `${serviceKey(service.meta)}: ${address} port ${port.port}`;
-    if (attempt.outcome === "connected") return { isGood: true, message: `${subject} is reachable from this machine` };
+    if (attempt.outcome === "connected") {
+      const message = `${subject} accepted a connection from this machine`;
+      if (unannounced.includes(target)) return warning(`${message}, but ${UNANNOUNCED_NOTE}`);
+      return unannounced.length === 0 ? { isGood: true, message } : skipped(`${message}, ${DOUBT_NOTE}`);
+    }
     const cause =
       (hasBackends ? brokenLinkRemedy(snapshot, target) : undefined) ??
       causeInSpec(snapshot, target) ??
       causeOnNetwork(snapshot, target, reachesCluster, dataPlaneHints);
     return { isGood: false, message: `${subject} is not reachable from this machine (${attempt.text}). ${cause}` };
   });
+}
+
+/** Whether a running speaker announces the address, or its pool leaves that to another program. */
+function mayBeAnnounced(snapshot: Snapshot, address: string): boolean {
+  const vip = snapshot.vips.find((other) => other.address === address);
+  if (vip === undefined) return false;
+  if (announcementMode(vip) === "external" || bgpNodesOf(listBgpReports(snapshot), vip).length > 0) return true;
+  const holder = usesLayer2(vip) ? announcingHolder(vip) : undefined;
+  return listRunningSpeakers(snapshot).some(({ node }) => node === holder?.node);
 }
 
 /** Returns a fault that `explain` would find too. */

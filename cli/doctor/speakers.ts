@@ -49,7 +49,7 @@ export function checkLayer2GroupSize(snapshot: Snapshot): readonly Finding[] {
   return [warning(`${problem}. ${remedy}`)];
 }
 
-function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
+export function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
   return snapshot.speakers.filter(({ instance, node }) => instance !== "" && !hasSpeakerLeaseExpired(snapshot, node));
 }
 

@@ -5,7 +5,19 @@ import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { type Attempt, chooseTargets, describeConnections, type TestedTarget } from "../../cli/doctor/connections.ts";
 import { checkReachability } from "../../cli/io/reachability.ts";
 import { fields } from "../../lib/model/decode.ts";
-import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pod, service, slice, vip } from "./cluster.ts";
+import {
+  controller,
+  fakeApiFor,
+  HEALTHY_CLUSTER,
+  type Lists,
+  loadSubject,
+  node,
+  pod,
+  service,
+  slice,
+  speaker,
+  vip,
+} from "./cluster.ts";
 
 const nodeAt = (name: string, address: string) => ({
   ...fields(node(name)),
@@ -79,6 +91,22 @@ describe("interprets", () => {
   });
 });
 
+const WITHDRAWN = [{ type: "Announced", status: "False", reason: "NoEndpoint", message: "no ready endpoint" }];
+
+test.each<readonly [string, Lists]>([
+  ["has no holder", { virtualips: [vip("10.0.0.10", "web")] }],
+  ["was withdrawn by its holder", { virtualips: [vip("10.0.0.10", "web", { holder: "n1", conditions: WITHDRAWN })] }],
+  ["has a holder whose speaker has stopped", { leases: [speaker("n1", 60_000), controller()] }],
+  ["has no VirtualIP", { virtualips: [] }],
+])("a connection is no pass if the address %s", async (_, changes) => {
+  const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, "web");
+  const attempt = { outcome: "connected", text: "connected" } as const;
+  const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));
+  expect(describeConnections(snapshot, tested, [], true)).toMatchObject([
+    { isWarning: true, message: expect.stringContaining("no node is known to announce the address") },
+  ]);
+});
+
 test("lists as skipped what it does not connect to", async () => {
   const services = [
     assigned("web", {
@@ -134,7 +162,7 @@ describe("on real sockets", () => {
 
   test("does not take a connection from a node as proof of the announcement", async () => {
     expect(await check(portOf(server), closedPort)).toMatch(
-      /is reachable from this machine\nARP and NDP were not tested/,
+      /accepted a connection from this machine\nARP and NDP were not tested/,
     );
   });
 

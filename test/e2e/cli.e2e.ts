@@ -155,7 +155,7 @@ test("doctor passes on a healthy cluster and reaches its address", async () => {
     const found = await run("doctor");
     return found.startsWith("✓") ? found : undefined;
   });
-  expect(text).toContain("port 80 is reachable from this machine");
+  expect(text).toContain("port 80 accepted a connection from this machine");
   expect(await run("status")).toContain("✓ No problems found");
 }, 90_000);
 

@@ -116,7 +116,7 @@ test("separates Berth from a firewall on the announcing node that drops forwarde
     const text = await run("doctor");
     expect(text).toMatch(/timed out.*NodePort \d+ on n1 .*fails too.*The fault is on n1.*firewall/);
     await run(/kubectl berth (move \S+ --to \S+)/.exec(text)?.[1] ?? "");
-    await runUntil("doctor", /port 80 is reachable from this machine.*exit code 0/s);
+    await runUntil("doctor", /port 80 accepted a connection from this machine.*exit code 0/s);
   } finally {
     await lab.exec("n1", ["nft", "delete", "table", "inet", "host_firewall"]);
   }
