@@ -1,7 +1,7 @@
 /** Declares `kubectl berth explain` and `doctor`. */
 import { type Command, Option } from "commander";
 import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
-import { MAX_SERVICES_TESTED } from "../doctor/connections.ts";
+import { addConnections, MAX_SERVICES_TESTED } from "../doctor/connections.ts";
 import { skipped } from "../doctor/finding.ts";
 import { renderFindings } from "../doctor/render.ts";
 import { renderExplanation } from "../explain/render.ts";
@@ -38,13 +38,12 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
       // `true` allows a cluster in which Berth is not installed yet.
       const cluster = await withEndpointsOnDeadNodes(api, await observeCluster({ api, sleep }, true));
       const environment = await readClusterEnvironment(api);
-      const findings = [
-        ...runChecks(cluster, environment),
-        ...(await checkBerthRollouts(api, cluster.namespace)),
-        ...(connect
+      const findings = addConnections(
+        [...runChecks(cluster, environment), ...(await checkBerthRollouts(api, cluster.namespace))],
+        connect
           ? await checkReachability(api, cluster, dataPlaneHints(environment))
-          : [skipped("Did not connect to any Service: --no-connect was given")]),
-      ];
+          : [skipped("Did not connect to any Service: --no-connect was given")],
+      );
       printResult(output, findings, () => renderFindings(findings, colourise));
       if (findings.some((finding) => !finding.isGood)) process.exitCode = EXIT_DOCTOR_FOUND_PROBLEMS;
     });

@@ -2,6 +2,7 @@
 
 import { runs } from "../../controller/pools/interval-set.ts";
 import { describeSessions, listBgpReports, listSessions } from "../../controller/view/bgp.ts";
+import type { AddressRow } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
@@ -9,11 +10,11 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
 import { ignoredAttributeProblems, missingPeerProblems, unusedRouteProblems } from "../explain/bgp-routes.ts";
 import { listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
-import { type Finding, skipped, warning } from "./finding.ts";
+import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;
 
-export function checkBgpPools(snapshot: Snapshot): readonly Finding[] {
+export function checkBgpPools(snapshot: Snapshot, addresses: readonly AddressRow[]): readonly Finding[] {
   const sessions = listSessions(listBgpReports(snapshot));
   return snapshot.pools.flatMap(({ meta, l2, bgp }) => {
     const subject = `IPPool ${meta.name}`;
@@ -28,7 +29,9 @@ export function checkBgpPools(snapshot: Snapshot): readonly Finding[] {
       ...ignoredAttributeProblems(snapshot, bgp),
     ];
     return [
-      { isGood: problems.length === 0, message: `${subject}: ${problems.join(". ") || "its BGPPeers exist"}` },
+      problems.length === 0
+        ? { isGood: true, message: `${subject}: its BGPPeers exist` }
+        : failure(`${subject}: ${problems.join(". ")}`, affectedInPool(addresses, meta.name, ["NoPeer"])),
       ...warnings.map((message) => warning(`${subject}: ${message}`)),
     ];
   });
@@ -51,7 +54,7 @@ function nodeSubnetProblems(snapshot: Snapshot, poolName: string): readonly stri
   ];
 }
 
-/** Counts each BGPPeer's sessions. The problems of `status` say why a session is down. */
+/** Counts each BGPPeer's sessions, unless one is down, which is among the problems of `status`. */
 export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
   const allSessions = listSessions(listBgpReports(snapshot));
   return (snapshot.bgpPeers ?? []).flatMap(({ meta, nodeSelector }) => {
@@ -66,11 +69,9 @@ export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
     const noReport = `${subject}: no session is reported for ${joinWithLimit(unreported, MAX_NAMES_PER_MESSAGE)}. Check that the speaker there is running and up to date`;
     const isUsed = snapshot.pools.some(({ bgp }) => bgp !== undefined && selectsPeer(bgp, meta.name));
     const unused = `${subject}: no IPPool uses it. Add bgp: {} to an IPPool's spec, or list the BGPPeer in spec.bgp.peers`;
+    const count = `${subject}: ${established.length} of ${sessions.length} sessions established`;
     return [
-      {
-        isGood: established.length > 0 && established.length === sessions.length,
-        message: `${subject}: ${established.length} of ${sessions.length} sessions established`,
-      },
+      ...(established.length < sessions.length ? [] : [{ isGood: established.length > 0, message: count }]),
       ...(unreported.length === 0 ? [] : [warning(noReport)]),
       ...(isUsed ? [] : [warning(unused)]),
       ...describeSessions(established).map(warning),

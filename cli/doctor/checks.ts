@@ -8,8 +8,8 @@ import { runs } from "../../controller/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
-import { formatProblem, mergeProblems } from "../../controller/view/problems.ts";
-import { buildStatus } from "../../controller/view/status.ts";
+import { mergeProblems } from "../../controller/view/problems.ts";
+import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -21,7 +21,7 @@ import { currentWarnings } from "../explain/service.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
 import { checkClocks } from "./clocks.ts";
-import { type Finding, skipped, warning } from "./finding.ts";
+import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
 import { checkLayer2GroupSize, checkSpeakers } from "./speakers.ts";
 
 export interface DaemonSet {
@@ -110,14 +110,20 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
       "Berth is not installed yet, so its pools, pods and addresses were not checked. To install it, run: kubectl apply -f deploy/berth.yaml";
     return [...generalFindings, skipped(message)];
   }
-  const problems = mergeProblems([
-    ...outsidePoolProblems(snapshot, snapshot.vips),
-    ...buildStatus(snapshot).problemDetails,
-  ]).map((problem): Finding => ({ isGood: false, message: formatProblem(problem) }));
+  const { addresses, problemDetails } = buildStatus(snapshot);
+  const poolFindings = [...checkPools(snapshot, addresses), ...checkBgpPools(snapshot, addresses)];
+  // The addresses under a pool's problem are not reported again.
+  const explained = new Set(poolFindings.flatMap(({ affected = [] }) => affected.map(({ address }) => address)));
+  const unexplained = problemDetails.flatMap(({ message, affected }) => {
+    const rest = affected.filter(({ address }) => !explained.has(address));
+    return rest.length === 0 && affected.length > 0 ? [] : { message, affected: rest };
+  });
+  const problems = mergeProblems([...outsidePoolProblems(snapshot, snapshot.vips), ...unexplained]).map(
+    ({ message, affected }) => failure(message, affected),
+  );
   return [
     ...generalFindings,
-    ...checkPools(snapshot),
-    ...checkBgpPools(snapshot),
+    ...poolFindings,
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
     ...checkClocks(snapshot),
@@ -210,7 +216,7 @@ function checkExternalIps(snapshot: Snapshot): readonly Finding[] {
 }
 
 /** Reports layer 2 pools with ranges that no node has an interface for. No node replies to ARP or NDP for those. */
-function checkPools(snapshot: Snapshot): readonly Finding[] {
+function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): readonly Finding[] {
   // Each speaker publishes its node's interfaces in its Lease.
   const nodeInterfaces = listNodesWithSpeakers(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   const bgpHint = snapshot.bgpPeers?.length ? `; ${USE_BGP_INSTEAD}` : "";
@@ -229,11 +235,16 @@ function checkPools(snapshot: Snapshot): readonly Finding[] {
     );
     const isGood = withoutInterface.length === 0;
     const remedy = `no node has an interface for ${joinWithLimit(withoutInterface.map(formatRange), MAX_NAMES_PER_MESSAGE)}. Use a range in the nodes' subnet, or set spec.l2.interfaces${bgpHint}`;
-    if (isGood && overlapWarning !== undefined) return overlapWarning;
+    if (!isGood)
+      return failure(
+        `IPPool ${name}: ${remedy}`,
+        affectedInPool(addresses, name, ["NoInterface", "InterfaceNotFound"]),
+      );
+    if (overlapWarning !== undefined) return overlapWarning;
     const note =
       l2.interfaces.length === 0
         ? "all ranges are on the nodes' network"
         : "a node has an interface that matches spec.l2.interfaces";
-    return { isGood, message: `IPPool ${name}: ${isGood ? note : remedy}` };
+    return { isGood, message: `IPPool ${name}: ${note}` };
   });
 }

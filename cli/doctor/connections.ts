@@ -14,6 +14,7 @@ import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts"
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { Link } from "../explain/chain.ts";
 import { announcingHolder, findEntryPoint } from "../explain/holder.ts";
 import {
   announcementRemedy,
@@ -27,7 +28,7 @@ import { announcementLinks } from "../explain/service.ts";
 import { formatPorts, trafficLinks } from "../explain/traffic.ts";
 import type { PortMapping, ServiceDetails } from "../service-details.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { type Finding, skipped, warning } from "./finding.ts";
+import { type AffectedAddress, type Finding, failure, skipped, warning } from "./finding.ts";
 import { listRunningSpeakers } from "./speakers.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
@@ -59,6 +60,19 @@ export interface TestedTarget extends Target {
   /** The attempts on the NodePort of the announcing node and of a standby node. Made only if `attempt` failed. */
   readonly viaHolder?: Attempt | undefined;
   readonly viaStandby?: Attempt | undefined;
+}
+
+export interface ConnectionFinding extends Finding {
+  readonly failed?: FailedConnection;
+}
+
+interface FailedConnection {
+  readonly cause: string;
+  /** Equal for causes that differ only in the address and the NodePort, or if nothing in the cluster replied. */
+  readonly key: string;
+  readonly affected: Required<AffectedAddress>;
+  /** What `explain` finds broken. A cause in the ports or endpoints says more than the VirtualIP's condition. */
+  readonly fault: "traffic" | "announcement" | undefined;
 }
 
 /** Chooses the first address and TCP port of the first few Services. The findings say what is left out. */
@@ -108,7 +122,7 @@ export function describeConnections(
   tested: readonly TestedTarget[],
   dataPlaneHints: readonly string[],
   hasBackends: boolean,
-): readonly Finding[] {
+): readonly ConnectionFinding[] {
   const reachesCluster = tested.some(({ attempt, viaHolder, viaStandby }) =>
     [attempt, viaHolder, viaStandby].some(gotReply),
   );
@@ -123,12 +137,70 @@ export function describeConnections(
       if (unannounced.includes(target)) return warning(`${message}, but ${UNANNOUNCED_NOTE}`);
       return unannounced.length === 0 ? { isGood: true, message } : skipped(`${message}, ${DOUBT_NOTE}`);
     }
-    const cause =
-      (hasBackends ? brokenLinkRemedy(snapshot, target) : undefined) ??
-      causeInSpec(snapshot, target) ??
-      causeOnNetwork(snapshot, target, reachesCluster, dataPlaneHints);
-    return { isGood: false, message: `${subject} is not reachable from this machine (${attempt.text}). ${cause}` };
+    const vips = snapshot.vips.filter((vip) => vip.address === address);
+    const deadEndpoints = findDeadEndpoints(snapshot, [service]);
+    const [trafficFault, announcementFault] = hasBackends
+      ? [
+          findRemedy(trafficLinks(snapshot, { ...service, ports: [port] }, deadEndpoints)),
+          findRemedy(vips.flatMap((vip) => announcementLinks(snapshot, vip))),
+        ]
+      : [];
+    const knownCause = trafficFault ?? announcementFault ?? causeInSpec(snapshot, target);
+    const cause = knownCause ?? causeOnNetwork(snapshot, target, reachesCluster, dataPlaneHints);
+    const isCutOff = knownCause === undefined && !reachesCluster && attempt.outcome !== "no-route";
+    const message = `${subject} is not reachable from this machine (${attempt.text}). ${cause}`;
+    const key = isCutOff ? "" : cause.replaceAll(address, "").replaceAll(`NodePort ${port.nodePort}`, "");
+    const affected = { address, services: serviceKey(service.meta), connection: `port ${port.port}: ${attempt.text}` };
+    const fault = trafficFault ? "traffic" : announcementFault ? "announcement" : undefined;
+    return { isGood: false, message, failed: { cause, key, affected, fault } };
   });
+}
+
+/**
+ * Appends the connections' findings so that each cause has one. A failed connection goes under the problem that was
+ * already reported for its address, or else shares a finding with those that failed in the same way.
+ */
+export function addConnections(
+  reported: readonly Finding[],
+  connections: readonly ConnectionFinding[],
+): readonly Finding[] {
+  const failures = connections.flatMap(({ failed }) => failed ?? []);
+  const explained = new Set<FailedConnection>();
+  const annotate = (entry: AffectedAddress, cause: string): AffectedAddress => {
+    const own = failures.filter((failed) => explains(cause, entry, failed));
+    for (const failed of own) explained.add(failed);
+    const texts = own.map(({ affected, fault, cause: ownCause }) =>
+      fault === "traffic" && !cause.includes(ownCause) ? `${affected.connection}. ${ownCause}` : affected.connection,
+    );
+    return own.length === 0 ? entry : { ...entry, connection: texts.join("; ") };
+  };
+  const annotated = reported.map((finding) => {
+    const { cause = "", affected } = finding;
+    return affected === undefined ? finding : { ...finding, affected: affected.map((entry) => annotate(entry, cause)) };
+  });
+  const groups = Map.groupBy(
+    failures.filter((failed) => !explained.has(failed)),
+    ({ key }) => key,
+  );
+  return [
+    ...annotated,
+    ...connections.flatMap(({ failed, ...finding }) => {
+      if (failed === undefined) return finding;
+      const group = groups.get(failed.key);
+      if (group?.[0] !== failed) return [];
+      if (group.length === 1) return finding;
+      return failure(
+        `Not reachable from this machine. ${failed.cause}`,
+        group.map(({ affected }) => affected),
+      );
+    }),
+  ];
+}
+
+/** A problem such as an address outside its pool does not explain a failed connection, so it takes a known fault. */
+function explains(problem: string, entry: AffectedAddress, { affected, fault, cause }: FailedConnection): boolean {
+  if (fault === undefined || !entry.services.split(",").includes(affected.services)) return false;
+  return entry.address === "" ? problem.includes(cause) : entry.address === affected.address;
 }
 
 /** Whether a running speaker announces the address, or its pool leaves that to another program. */
@@ -141,12 +213,8 @@ function mayBeAnnounced(snapshot: Snapshot, address: string): boolean {
 }
 
 /** Returns a fault that `explain` would find too. */
-function brokenLinkRemedy(snapshot: Snapshot, { service, address, port }: Target): string | undefined {
-  const vips = snapshot.vips.filter((vip) => vip.address === address);
-  const links = trafficLinks(snapshot, { ...service, ports: [port] }, findDeadEndpoints(snapshot, [service]));
-  const broken = [...links, ...vips.flatMap((vip) => announcementLinks(snapshot, vip))].find(
-    ({ state }) => state === "broken",
-  );
+function findRemedy(links: readonly Link[]): string | undefined {
+  const broken = links.find(({ state }) => state === "broken");
   return broken?.wayOut ?? broken?.lines[0];
 }
 

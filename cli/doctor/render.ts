@@ -1,14 +1,32 @@
 /** Renders the result of `doctor` as text. */
+
+import { formatAffected } from "../../controller/view/problems.ts";
 import { STATE_SYMBOLS } from "../explain/render.ts";
-import type { Colourise } from "../output/render.ts";
+import { type Colourise, renderAffected } from "../output/render.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
 export function renderFindings(findings: readonly Finding[], colourise: Colourise): string {
-  const lines = findings.map(({ isGood, isSkipped, isWarning, message }) => {
-    const goodState = isWarning ? "open" : "ok";
-    const [colour, symbol] = STATE_SYMBOLS[isSkipped ? "skipped" : isGood ? goodState : "broken"];
-    return `${colourise(colour, symbol)} ${escapeControlCharacters(message)}`;
+  const lines = findings.flatMap((finding) => {
+    const [colour, symbol] = STATE_SYMBOLS[stateOf(finding)];
+    const { message, cause = message, affected = [] } = finding;
+    // The list may be cut short, so the addresses with a test result come first.
+    const details = affected
+      .toSorted((left, right) => Number(left.connection === undefined) - Number(right.connection === undefined))
+      .map((entry) => `${formatAffected(entry)}${entry.connection === undefined ? "" : `: ${entry.connection}`}`);
+    return [`${colourise(colour, symbol)} ${escapeControlCharacters(cause)}`, ...renderAffected(details)];
   });
-  return lines.join("\n");
+  return [...lines, "", colourise("bold", formatCounts(findings))].join("\n");
+}
+
+function stateOf({ isGood, isSkipped, isWarning }: Finding): keyof typeof STATE_SYMBOLS {
+  if (isSkipped) return "skipped";
+  if (!isGood) return "broken";
+  return isWarning ? "open" : "ok";
+}
+
+function formatCounts(findings: readonly Finding[]): string {
+  const { broken = [], open = [], ok = [], skipped = [] } = Object.groupBy(findings, stateOf);
+  const count = ({ length }: readonly Finding[], noun: string) => `${length} ${noun}${length === 1 ? "" : "s"}`;
+  return `${count(broken, "problem")}, ${count(open, "warning")}, ${ok.length} passed, ${skipped.length} skipped`;
 }

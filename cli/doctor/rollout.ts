@@ -3,6 +3,7 @@
  * `fields` reads a value as an object and `items` as a list, and both return an empty one for any other value.
  */
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import { joinWithLimit } from "../../lib/model/text.ts";
 import type { Finding } from "./finding.ts";
 
 /** Berth's own objects, as the API server lists them. */
@@ -16,6 +17,7 @@ export interface Workloads {
 
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 const MAX_OUTPUT_CHARACTERS = 500;
+const MAX_PODS_PER_MESSAGE = 8;
 
 /**
  * Returns one finding (a line of `doctor`'s output) per problem. A pod that is still starting and has shown no fault
@@ -27,7 +29,7 @@ export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workl
     if (meta === undefined) return [];
     const workloadPods = pods.filter((pod) => parseMeta(pod)?.labels[COMPONENT_LABEL] === meta.labels[COMPONENT_LABEL]);
     const unready = workloadPods.filter((pod) => findCondition(pod, "Ready")["status"] !== "True" && !hasEnded(pod));
-    const problems = unready.flatMap((pod) => describePod(pod, warnings));
+    const problems = describePods(unready, warnings);
     const creationError = unready.length === 0 ? creationFailure(workload, warnings) : undefined;
     if (creationError !== undefined) {
       const remedy = creationError.includes("violates PodSecurity")
@@ -62,12 +64,20 @@ function creationFailure(workload: Json, warnings: readonly Json[]): string | un
   return lacksPods ? latestWarning(workload, warnings) : asText(findCondition(workload, "ReplicaFailure")["message"]);
 }
 
-function describePod(pod: Json, warnings: readonly Json[]): readonly string[] {
-  const cause =
+/** Pods with the same cause share a message. */
+function describePods(pods: readonly Json[], warnings: readonly Json[]): string[] {
+  const causeOf = (pod: Json) =>
     containerFailure(pod) ?? asText(findCondition(pod, "PodScheduled")["message"]) ?? latestWarning(pod, warnings);
-  if (cause === undefined) return [];
-  const node = asText(fields(fields(pod)["spec"])["nodeName"]);
-  return [`Pod ${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`} is not ready: ${cause}`];
+  return [...Map.groupBy(pods, causeOf)].flatMap(([cause, group]) => {
+    if (cause === undefined) return [];
+    const names = group.map((pod) => {
+      const node = asText(fields(fields(pod)["spec"])["nodeName"]);
+      return `${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`}`;
+    });
+    const subject =
+      names.length === 1 ? `Pod ${names[0]} is` : `Pods ${joinWithLimit(names, MAX_PODS_PER_MESSAGE)} are`;
+    return `${subject} not ready: ${cause}`;
+  });
 }
 
 function containerFailure(pod: Json): string | undefined {

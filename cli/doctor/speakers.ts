@@ -13,7 +13,10 @@ import { type Finding, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;
 
-/** Reports the node problems that each speaker publishes. In a large cluster, nodes with the same result share a line. */
+/**
+ * Reports the node problems that each speaker publishes. Nodes with the same problem share a line, and in a
+ * large cluster so do the others.
+ */
 export function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   const running = new Set(listRunningSpeakers(snapshot));
   const bgpOnly = new Set(snapshot.vips.filter((vip) => !usesLayer2(vip)).map(({ address }) => address));
@@ -21,7 +24,9 @@ export function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
     node: lease.node,
     problems: running.has(lease) ? listProblems(lease, bgpOnly).join("; ") : undefined,
   }));
-  const groups = Map.groupBy(results, ({ node, problems }) => (results.length > MAX_NODES_LISTED ? problems : node));
+  const groups = Map.groupBy(results, ({ node, problems }) =>
+    problems || results.length > MAX_NODES_LISTED ? problems : node,
+  );
   return [...groups.values()].map((group) => {
     const problems = group[0]?.problems;
     const names = joinWithLimit(

@@ -3,13 +3,14 @@ import { connect } from "node:net";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import {
   type Attempt,
+  type ConnectionFinding,
   chooseTargets,
   describeConnections,
   entryPointOf,
   type Target,
   type TestedTarget,
 } from "../doctor/connections.ts";
-import { type Finding, skipped } from "../doctor/finding.ts";
+import { skipped } from "../doctor/finding.ts";
 import { isRoutedOnly, type NodeAddress } from "../explain/next-steps.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { relatedServices } from "../subject.ts";
@@ -37,7 +38,7 @@ export async function checkReachability(
   api: KubeApi,
   snapshot: Snapshot,
   dataPlaneHints: readonly string[],
-): Promise<readonly Finding[]> {
+): Promise<readonly ConnectionFinding[]> {
   const { targets, omissions } = chooseTargets(snapshot);
   const services = new Set(targets.flatMap(({ service }) => relatedServices(snapshot, { service })));
   const backends = await unlessForbidden(readBackends(api, [...services]));

@@ -1,7 +1,8 @@
 /** Tests what the plugin reports about addresses that are announced by BGP. */
 import { describe, expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
-import { chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
+import { addConnections, chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
+import { renderFindings } from "../../cli/doctor/render.ts";
 import { explainFromNamespace } from "../../cli/explain/namespace-view.ts";
 import { renderExplanation } from "../../cli/explain/render.ts";
 import { explainSubject } from "../../cli/io/explain.ts";
@@ -22,6 +23,7 @@ import {
   fakeApiFor,
   HEALTHY_CLUSTER,
   type Lists,
+  loadSubject,
   node,
   observe,
   pool,
@@ -237,7 +239,7 @@ describe("doctor", () => {
   });
 
   test.each<readonly [string, Lists, boolean]>([
-    ["1 of 2 sessions established", reports({}, DISCONNECTED), false],
+    ["The router refused the connection", reports({}, DISCONNECTED), false],
     ["IPPool lan: No BGPPeer found", { bgppeers: [] }, false],
     ["spec.nodeSelector matches no node", { bgppeers: [peer({ nodeSelector: { matchLabels: { a: "b" } } })] }, false],
     ["set bgp: {}", LAYER2_POOL, false],
@@ -245,6 +247,25 @@ describe("doctor", () => {
     ["is up: a warning", reports({}, { sessions: [{ ...UP, message: "a warning" }] }), true],
   ])("reports %s", async (text, changes, isGood) => {
     expect((await check(changes)).filter(({ message }) => message.includes(text))).toMatchObject([{ isGood }]);
+  });
+
+  test("gives an unreachable router one line, with its addresses and their failed connections under it", async () => {
+    const [first] = items(CLUSTER["virtualips"] as Json).map(fields);
+    const second = { metadata: { name: "192.0.2.11" }, spec: { ...fields(first?.["spec"]), address: "192.0.2.11" } };
+    const changes = { ...reports(DISCONNECTED, DISCONNECTED), virtualips: [{ ...first }, second] };
+    const { snapshot } = await loadSubject({ ...CLUSTER, ...changes }, "web");
+    const attempt = { outcome: "timed-out", text: "timed out" } as const;
+    const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));
+    const findings = addConnections(await check(changes), describeConnections(snapshot, tested, [], true));
+    const problems = findings.filter(({ isGood }) => !isGood);
+    expect(problems).toMatchObject([{ message: expect.stringMatching(/192.0.2.10.*192.0.2.11.*router refused/) }]);
+    expect(renderFindings(problems, plain).split("\n")).toEqual([
+      expect.stringMatching(/^✗ The BGP session.* n1, n2 .*The router refused the connection$/),
+      "    192.0.2.10 (default/web): port 80: timed out",
+      "    192.0.2.11 (default/web)",
+      "",
+      "1 problem, 0 warnings, 0 passed, 0 skipped",
+    ]);
   });
 
   const IBGP = { bgppeers: [peer({ localASN: 65_000 })] };

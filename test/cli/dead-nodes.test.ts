@@ -1,7 +1,7 @@
 /** Tests what `status`, `explain` and `doctor` report about ready endpoints on a node that seems dead. */
 import { describe, expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
-import { chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
+import { addConnections, chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
 import { readCluster } from "../../cli/io/cluster.ts";
 import { withEndpointsOnDeadNodes } from "../../cli/io/dead-nodes.ts";
 import { explainSubject } from "../../cli/io/explain.ts";
@@ -202,6 +202,9 @@ describe("doctor", () => {
     const snapshot = await read(apiFor(REPORTED));
     const attempt = { outcome: "timed-out", text: "timed out" } as const;
     const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));
-    expect(describeConnections(snapshot, tested, [], true)[0]?.message).toContain("(timed out). n2 seems dead");
+    const findings = addConnections(runChecks(snapshot, environment), describeConnections(snapshot, tested, [], true));
+    expect(findings.filter(({ message }) => message.includes("n2 seems dead"))).toMatchObject([
+      { affected: [{ services: "default/web", connection: "port 80: timed out" }] },
+    ]);
   });
 });

@@ -2,7 +2,14 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { type Attempt, chooseTargets, describeConnections, type TestedTarget } from "../../cli/doctor/connections.ts";
+import {
+  type Attempt,
+  addConnections,
+  chooseTargets,
+  describeConnections,
+  type TestedTarget,
+} from "../../cli/doctor/connections.ts";
+import { failure } from "../../cli/doctor/finding.ts";
 import { checkReachability } from "../../cli/io/reachability.ts";
 import { fields } from "../../lib/model/decode.ts";
 import {
@@ -84,6 +91,32 @@ describe("interprets", () => {
     expect(await diagnose(changes, result)).toMatch(pattern);
   });
 
+  const fails = (viaHolder: Attempt) => ({ attempt: TIMED_OUT, viaHolder });
+
+  test.each<readonly [string, readonly Partial<TestedTarget>[], readonly number[]]>([
+    ["silence from all nodes as one problem", [fails(TIMED_OUT), fails(TIMED_OUT), fails(TIMED_OUT)], [3]],
+    ["the same fault on one node as one problem", [fails(CONNECTED), fails(CONNECTED), { attempt: CONNECTED }], [2]],
+    ["different faults as separate problems", [fails(CONNECTED), { attempt: REFUSED }, fails(TIMED_OUT)], [1, 1, 1]],
+  ])("%s", async (_, results, sizes) => {
+    const names = ["web", "api", "dns"];
+    const lists = {
+      ...HEALTHY_CLUSTER,
+      services: names.map((name, at) =>
+        assigned(name, { ports: [{ port: 80, nodePort: 30080 + at }] }, `10.0.0.1${at}`),
+      ),
+      virtualips: names.map((name, at) => vip(`10.0.0.1${at}`, name, { holder: at < 2 ? "n1" : "n2" })),
+    };
+    const { snapshot } = await loadSubject(lists, "web");
+    const tested = chooseTargets(snapshot).targets.map((target, at) => ({
+      ...target,
+      attempt: TIMED_OUT,
+      ...results[at],
+    }));
+    const findings = addConnections([], describeConnections(snapshot, tested, [], false));
+    expect(findings.filter(({ isGood }) => !isGood).map(({ affected }) => affected?.length ?? 1)).toEqual(sizes);
+    expect(findings.flatMap(Object.keys)).not.toContain("failed");
+  });
+
   test("silence as this machine's fault only if nothing else replied", async () => {
     const silent = { viaHolder: TIMED_OUT, viaStandby: TIMED_OUT };
     expect(await diagnose({}, silent)).toContain(NETWORK_HINT);
@@ -105,6 +138,21 @@ test.each<readonly [string, Lists]>([
   expect(describeConnections(snapshot, tested, [], true)).toMatchObject([
     { isWarning: true, message: expect.stringContaining("no node is known to announce the address") },
   ]);
+});
+
+test.each<readonly [string, Lists, Record<string, unknown>[]]>([
+  [
+    "goes under its address's problem, with the more specific cause",
+    { endpointslices: [], pods: [] },
+    [{ affected: [{ connection: expect.stringMatching(/^port 80: timed out. No pod matches/) }] }],
+  ],
+  ["keeps its own line if that problem cannot be the cause", {}, [{}, { message: expect.stringContaining("tcpdump") }]],
+])("a failed connection %s", async (_, changes, expected) => {
+  const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, "web");
+  const attempt = { outcome: "timed-out", text: "timed out" } as const;
+  const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));
+  const reported = failure("A problem", [{ address: "10.0.0.10", services: "default/web" }]);
+  expect(addConnections([reported], describeConnections(snapshot, tested, [], true))).toMatchObject(expected);
 });
 
 test("lists as skipped what it does not connect to", async () => {

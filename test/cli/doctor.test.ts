@@ -16,6 +16,7 @@ import {
   pool,
   service,
   speaker,
+  vip,
 } from "./cluster.ts";
 
 const running = (name: string, image = "", env: readonly string[] = []) => ({
@@ -46,6 +47,24 @@ test.each([
   ["kube-system/kube-proxy", /^$/],
 ])("suggests what to check for an unreachable address when %s is running", (name, remedy) => {
   expect(dataPlaneHints({ ...AROUND, ...running(name) }).join()).toMatch(remedy);
+});
+
+const NO_INTERFACE = [{ type: "Announced", status: "False", reason: "NoInterface", message: "no interface" }];
+const PROXY_DOWN = { "berth.dev/proxy-ready": "false" };
+
+test.each<readonly [string, Lists, RegExp]>([
+  [
+    "a pool outside the nodes' subnets and its address",
+    { ippools: [pool("lan", ["10.7.0.0/28"])], virtualips: [vip("10.7.0.1", "web", { conditions: NO_INTERFACE })] },
+    /^10.7.0.1 \(default\/web\): IPPool lan: no node has an interface/,
+  ],
+  [
+    "nodes with the same problem",
+    { leases: [speaker("n1", 0, PROXY_DOWN), speaker("n2", 0, PROXY_DOWN), controller()] },
+    /^Nodes n1, n2: kube-proxy is not ready/,
+  ],
+])("gives one line to %s", async (_, changes, message) => {
+  expect(await faults(changes)).toEqual([expect.stringMatching(message)]);
 });
 
 test("finds no problem in a healthy cluster", async () => {
@@ -193,6 +212,8 @@ test("reports what it can with the controller's more restricted service account"
       "✓ Node n1: the speaker reports no problems",
       "✓ Node n2: the speaker reports no problems",
       "? Return route for 10.0.0.10: not checked",
+      "",
+      "0 problems, 0 warnings, 4 passed, 3 skipped",
     ].map((text) => expect.stringContaining(text)),
   );
 });

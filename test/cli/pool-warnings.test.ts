@@ -28,7 +28,9 @@ test.each([
   const message = '10.0.0.10 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan';
   expect([await conclusion(changes), await conclusion(changes, "10.0.0.10")]).toEqual([message, message]);
   const faults = (await doctor(changes)).filter(({ isGood }) => !isGood);
-  expect(faults.map((one) => one.message)).toEqual([`default/web: ${message}`]);
+  expect(faults.map((one) => one.message)).toEqual([
+    `10.0.0.10 (default/web): ${message.replace("10.0.0.10", "The address")}`,
+  ]);
 });
 
 test.each([

@@ -51,6 +51,15 @@ test.each<readonly [string, JsonObject]>([
   expect(await faults({ pods: [pod(status)], events })).toEqual([`Pod new on node n1 is not ready: ${cause}${UNDO}`]);
 });
 
+test("pods with the same cause share a line", async () => {
+  const pods = ["a", "b", "c"].map((name) => ({ metadata: metadata(name), spec: { nodeName: `n-${name}` } }));
+  const events = [warning("a", "no image"), warning("b", "no memory"), warning("c", "no image")];
+  expect(await faults({ daemonsets: [daemonSet(3)], pods, events })).toEqual([
+    "Pods a on node n-a, c on node n-c are not ready: no image",
+    "Pod b on node n-b is not ready: no memory",
+  ]);
+});
+
 test("does not suggest an undo when no update is in progress", async () => {
   const lists = { daemonsets: [daemonSet(3)], pods: [pod({})], events: [warning("new", "failed")] };
   expect(await faults(lists)).toEqual(["Pod new on node n1 is not ready: failed"]);

@@ -97,7 +97,7 @@ test("names an address in externalIPs, and a named targetPort that no pod has", 
     await runUntil("explain svc/named", /→ No pod has a TCP port named "web"/);
     const text = await run("doctor");
     expect(text).toContain(`• ${ns}/gateway: Addresses in spec.externalIPs`);
-    expect(text).toMatch(/✗ diagnosis\/named: .*No pod has a TCP port named "web"/);
+    expect(text).toMatch(/diagnosis\/named\)?: .*No pod has a TCP port named "web"/);
   } finally {
     await tenant.remove("gateway", "named");
   }
