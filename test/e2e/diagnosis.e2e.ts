@@ -51,8 +51,9 @@ async function createService(name: string, targetPort: number | string, spec = {
 }
 
 /** Runs the plugin on the control plane's host, which is on the nodes' network but is not a node. */
-async function run(command: string, kubeconfig = lab.kubeconfigPath): Promise<string> {
-  const argv = [process.execPath, program.path, "--kubeconfig", kubeconfig, "-n", ns, ...command.split(" ")];
+async function run(command: string, kubeconfig = lab.kubeconfigPath, skewMs = 0): Promise<string> {
+  const clock = `--import=data:text/javascript,const now = Date.now; Date.now = () => now() + ${skewMs};`;
+  const argv = [process.execPath, clock, program.path, "--kubeconfig", kubeconfig, "-n", ns, ...command.split(" ")];
   const { code, stdout, stderr } = await lab.exec("cp", argv, { timeoutMs: 60_000 });
   const output = `${stdout}${stderr}(exit code ${code})`;
   appendFileSync(transcript, `# ${expect.getState().currentTestName}\n$ kubectl berth ${command}\n${output}\n\n`);
@@ -121,6 +122,18 @@ test("separates Berth from a firewall on the announcing node that drops forwarde
     await lab.exec("n1", ["nft", "delete", "table", "inet", "host_firewall"]);
   }
 }, 120_000);
+
+test.each([
+  ["ahead", 300_000],
+  ["behind", -300_000],
+])(
+  "finds everything running if this machine's clock is %s, and names that clock",
+  async (direction, skewMs) => {
+    const text = await run("doctor --no-connect", undefined, skewMs);
+    expect(text).toMatch(new RegExp(`• Clock skew: this machine is about \\d+ s ${direction}\\. .*exit code 0`, "s"));
+  },
+  30_000,
+);
 
 test("works with the view role in one namespace, and in full with berth-diagnose", async () => {
   await berth.kubectl("-n", ns, "create", "serviceaccount", "viewer");
