@@ -151,7 +151,8 @@ function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readon
 /** Reports that another program, the field manager `ingressWriter`, overwrote the addresses in the Service's status. */
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
-  const line = `"${ingressWriter}" set the address to ${joinWithLimit(addresses, 8)}`;
+  const change = addresses.length === 0 ? "cleared the addresses" : `set the address to ${joinWithLimit(addresses, 8)}`;
+  const line = `"${ingressWriter}" ${change}`;
   // `true` says that the status was overwritten repeatedly. Otherwise an unknown program would get no remedy.
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
 }

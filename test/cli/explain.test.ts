@@ -199,6 +199,11 @@ describe("explain for a Service", () => {
     expect((await explained(changes)).conclusion).toContain(conclusion);
   });
 
+  test("says that another program cleared the addresses", async () => {
+    const services = [service("web", { writer: "cilium-operator-lb-ipam", told: ["Assigned", ""] })];
+    expect(lines(await explained({ services }), "Status")).toBe('"cilium-operator-lb-ipam" cleared the addresses');
+  });
+
   test.each([
     ["pubilc", '. Did you mean "public"?'],
     ["public-pool", '. Did you mean "public"?'],
