@@ -5,6 +5,7 @@ import { describeSessions, listBgpReports, listSessions } from "../../controller
 import type { AddressRow } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { nullBlockWarning } from "../../lib/model/decode.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
@@ -57,7 +58,7 @@ function nodeSubnetProblems(snapshot: Snapshot, poolName: string): readonly stri
 /** Counts each BGPPeer's sessions, unless one is down, which is among the problems of `status`. */
 export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
   const allSessions = listSessions(listBgpReports(snapshot));
-  return (snapshot.bgpPeers ?? []).flatMap(({ meta, nodeSelector }) => {
+  return (snapshot.bgpPeers ?? []).flatMap(({ meta, nodeSelector, bfd }) => {
     const subject = `BGPPeer ${meta.name}`;
     const selected = snapshot.nodes.filter((node) => matchesSelector(nodeSelector, node.meta.labels));
     if (selected.length === 0) return { isGood: false, message: `${subject}: spec.nodeSelector matches no node` };
@@ -69,10 +70,12 @@ export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
     const noReport = `${subject}: no session is reported for ${joinWithLimit(unreported, MAX_NAMES_PER_MESSAGE)}. Check that the speaker there is running and up to date`;
     const isUsed = snapshot.pools.some(({ bgp }) => bgp !== undefined && selectsPeer(bgp, meta.name));
     const unused = `${subject}: no IPPool uses it. Add bgp: {} to an IPPool's spec, or list the BGPPeer in spec.bgp.peers`;
+    const nullBfd = bfd === undefined ? nullBlockWarning(meta, "bfd", "BFD") : undefined;
     const count = `${subject}: ${established.length} of ${sessions.length} sessions established`;
     return [
       ...(established.length < sessions.length ? [] : [{ isGood: established.length > 0, message: count }]),
       ...(unreported.length === 0 ? [] : [warning(noReport)]),
+      ...(nullBfd === undefined ? [] : [warning(`${subject}: ${nullBfd}`)]),
       ...(isUsed ? [] : [warning(unused)]),
       ...describeSessions(established).map(warning),
     ];

@@ -110,7 +110,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
       "Berth is not installed yet, so its pools, pods and addresses were not checked. To install it, run: kubectl apply -f deploy/berth.yaml";
     return [...generalFindings, skipped(message)];
   }
-  const { addresses, problemDetails } = buildStatus(snapshot);
+  const { addresses, pools, problemDetails } = buildStatus(snapshot);
   const poolFindings = [...checkPools(snapshot, addresses), ...checkBgpPools(snapshot, addresses)];
   // The addresses under a pool's problem are not reported again.
   const explained = new Set(poolFindings.flatMap(({ affected = [] }) => affected.map(({ address }) => address)));
@@ -124,6 +124,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
   return [
     ...generalFindings,
     ...poolFindings,
+    ...pools.flatMap(({ name, warnings }) => warnings.map((message) => warning(`IPPool ${name}: ${message}`))),
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
     ...checkClocks(snapshot),

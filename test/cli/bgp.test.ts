@@ -268,6 +268,12 @@ describe("doctor", () => {
     ]);
   });
 
+  function appliedWithNull(object: Json, field: string): Json {
+    const applied = JSON.stringify({ spec: { [field]: null } });
+    const annotations = { "kubectl.kubernetes.io/last-applied-configuration": applied };
+    return { ...fields(object), metadata: { ...fields(fields(object)["metadata"]), annotations } };
+  }
+
   const IBGP = { bgppeers: [peer({ localASN: 65_000 })] };
   const inNodeSubnet = (spec: object) => ({
     ippools: [pool("lan", ["192.0.2.10"], { bgp: {} }), pool("near", ["10.0.0.8/30"], spec)],
@@ -286,6 +292,13 @@ describe("doctor", () => {
       "a route to a peer that the pool leaves out",
       bgpPool({ peers: ["router"], routes: [{}, { peers: ["tor"] }] }),
       /routes\[1\].peers/,
+    ],
+    ["bfd without braces", { bgppeers: [appliedWithNull(peer(), "bfd")] }, /^BGPPeer router: spec.bfd has no value/],
+    ["bfd that was turned on later", { bgppeers: [appliedWithNull(peer({ bfd: {} }), "bfd")] }, undefined],
+    [
+      "bgp without braces",
+      { ippools: [pool("lan", ["192.0.2.10"], { bgp: {} }), appliedWithNull(pool("near", ["10.0.0.8/30"]), "bgp")] },
+      /^IPPool near: spec.bgp has no value/,
     ],
     ["BFD that is down", BFD_DOWN, /from n2 .* BFD is down/],
     ["a BGPPeer that no pool uses", LAYER2_POOL, /^BGPPeer router: no IPPool uses it/],
