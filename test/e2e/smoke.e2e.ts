@@ -95,6 +95,29 @@ describe("smoke test", () => {
     expect([poolCells[1], ...poolCells.slice(-3)]).toEqual(["Layer2", "True", "Valid", age]);
   });
 
+  test("bgp without braces leaves a pool in layer 2 with a warning, which the braces remove", async () => {
+    const name = "no-braces";
+    const manifest = (bgp: string) =>
+      `apiVersion: berth.dev/v1alpha1\nkind: IPPool\nmetadata: { name: ${name} }\nspec:\n  addresses: [10.50.0.0/28]\n  autoAssign: false\n  ${bgp}\n`;
+    const untilRow = (pattern: RegExp) =>
+      lab.waitFor(
+        `the pool to match ${pattern}`,
+        async () => pattern.test(await berth.kubectl("get", "ipp", name, "-o", "wide")) || undefined,
+      );
+    try {
+      await lab.apply(manifest(""));
+      await untilRow(/ Layer2 .* True .*All addresses/);
+      // This changes only the annotation, and not the spec's generation.
+      await lab.apply(manifest("bgp:"));
+      await untilRow(/ Layer2 .* True .*spec.bgp has no value/);
+      await lab.waitFor("the warning event", async () => (await berth.events(name, "NullBlock"))[0]);
+      await lab.apply(manifest("bgp: {}"));
+      await untilRow(/ BGP .* True .*All addresses/);
+    } finally {
+      await berth.kubectl("delete", "ippool", name);
+    }
+  });
+
   test("probes the address first, then sends five rounds of gratuitous ARP in both forms, 1.1 s apart", async () => {
     const capture = await lab.capture("c1", "arp");
     await berth.apply(service("announced", { namespace: ns, annotations, app: "web" }));
