@@ -3,7 +3,8 @@
  * browser globals. Data from the cluster is always inserted as text, never as markup.
  */
 import type { PageAddress, PagePool, PageSession, PageState, TimedMove } from "./page-state.ts";
-import type { NodeRow } from "./status.ts";
+import type { Affected, Problem } from "./problems.ts";
+import type { NodeRow, PendingRow } from "./status.ts";
 
 /** The parts of HTMLElement that are used. Including the DOM types would expose their globals to every other file. */
 interface DomElement {
@@ -11,6 +12,7 @@ interface DomElement {
   className: string;
   hidden: boolean;
   value: string;
+  href: string;
   readonly style: { backgroundSize: string };
   readonly children: Iterable<DomElement>;
   append(...content: readonly (DomElement | string)[]): void;
@@ -23,7 +25,9 @@ declare const document: {
   readonly hidden: boolean;
   createElement(tag: string): DomElement;
   getElementById(id: string): DomElement;
+  querySelector(selector: string): DomElement | null;
 };
+declare const location: { reload(): void };
 
 export class Browser {
   /**
@@ -36,6 +40,9 @@ export class Browser {
 
   start(): void {
     document.getElementById("find").addEventListener("input", () => this.#applyFilter());
+    document.getElementById("show-all").addEventListener("click", () => {
+      document.getElementById("problems-part").className = "expanded";
+    });
     void this.#pollForever();
   }
 
@@ -68,8 +75,10 @@ export class Browser {
     banner.hidden = banner.textContent === "";
   }
 
-  #render({ problems, pools, nodes, bgpSessions, moves, addresses }: PageState): void {
-    const count = problems.length;
+  #render({ problemDetails, pools, nodes, bgpSessions, moves, addresses, pendingServices }: PageState): void {
+    // The controller was rolled back to a version without this field, so its own script is needed.
+    if (problemDetails === undefined) return void location.reload();
+    const count = problemDetails.length;
     // The element "verdict" is the headline with the number of problems.
     const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
@@ -77,11 +86,12 @@ export class Browser {
     if (summary.textContent !== text) summary.textContent = text;
     summary.className = count === 0 ? "good" : "bad";
     document.title = count === 0 ? "Berth" : `(${count}) Berth`;
-    this.#renderList("problems", problems, (problem) => this.#element("li", "", problem));
+    this.#renderList("problems", problemDetails, (problem) => this.#renderProblem(problem));
     this.#renderList("pools", pools, (pool) => this.#renderPool(pool));
     this.#renderList("nodes", nodes, (node) => this.#renderNode(node));
     this.#renderList("sessions", bgpSessions, (session) => this.#renderSession(session));
     this.#renderList("moves", moves, (move) => this.#renderMove(move));
+    this.#renderList("pending", pendingServices, (service) => this.#renderPending(service));
     this.#renderList("addresses", addresses, (address) => this.#renderAddress(address));
     document.getElementById("main").hidden = false;
   }
@@ -91,12 +101,31 @@ export class Browser {
     if (this.#renderedJson[id] === text) return;
     this.#renderedJson[id] = text;
     document.getElementById(id).replaceChildren(...items.map(renderItem));
-    document.getElementById(`${id}-count`).textContent = String(items.length);
-    if (id === "addresses") this.#applyFilter();
+    const counter = document.querySelector(`#${id}-count`);
+    if (counter !== null) counter.textContent = String(items.length);
+    if (id === "addresses" || id === "pending") this.#applyFilter();
+  }
+
+  #renderProblem({ message, affected }: Problem): DomElement {
+    const maxShown = 6;
+    const entries = affected.slice(0, maxShown).map((entry) => this.#renderAffected(entry));
+    if (affected.length > maxShown) entries.push(this.#element("span", "", `and ${affected.length - maxShown} more`));
+    return this.#element("li", "", this.#element("p", "", message), this.#element("div", "affected", ...entries));
+  }
+
+  /** A link that finds the row in the address table. */
+  #renderAffected({ address, services }: Affected): DomElement {
+    const link = this.#element("a", "", this.#element("b", "", services.replaceAll(",", ", ")), ` ${address}`);
+    link.href = "#addresses-part";
+    link.addEventListener("click", () => {
+      document.getElementById("find").value = `${services.replaceAll(",", " ")} ${address}`.trim();
+      this.#applyFilter();
+    });
+    return link;
   }
 
   /** `use` has one entry per IP family, in which `share` is the fraction of addresses in use. */
-  #renderPool({ name, addresses, use }: PagePool): DomElement {
+  #renderPool({ name, mode, addresses, use, warnings }: PagePool): DomElement {
     const bars = use.map(({ text, share }) => {
       const fill = this.#element("i", share === 1 ? "full" : "");
       // Keep the bar visible even for one address in a large range.
@@ -108,17 +137,14 @@ export class Browser {
       "li",
       "",
       this.#element("b", "", name),
+      this.#element("span", "mode", mode),
+      this.#element("small", "", ...addresses.split(", ").map((range) => this.#element("span", "range", range))),
       ...bars,
       ...none,
-      this.#element("small", "", addresses),
+      ...warnings.map((warning) => this.#element("small", "warning", warning)),
     );
   }
 
-  /**
-   * `speaker` is the state of Berth's agent on the node: "runs", "silent" (its Lease has expired) or "missing" (it has
-   * no Lease). `holds` is the number of addresses that the node announces, and `notes` are remarks such as "kube-proxy
-   * is not ready".
-   */
   #renderNode({ name, speaker, holds, bgpRoutes, notes }: NodeRow): DomElement {
     const layer2Only = holds === 1 ? "1 address" : `${holds} addresses`;
     const held = bgpRoutes === 0 ? layer2Only : `${holds} in layer 2, ${bgpRoutes} by BGP`;
@@ -143,38 +169,49 @@ export class Browser {
 
   /** A move is an address being allocated, released or taken over by another node. `what` and `why` describe it. */
   #renderMove({ atMs, address, services, what, why }: TimedMove): DomElement {
-    const head = [this.#element("b", "", address), this.#element("time", "", this.#formatTime(atMs))];
-    const lines = [this.#element("div", "", why), this.#element("div", "", what), this.#element("small", "", services)];
-    return this.#element("li", "", ...head, ...lines);
+    return this.#element(
+      "li",
+      "",
+      this.#element("time", "", this.#formatTime(atMs)),
+      this.#element("div", "", this.#element("b", "", address), this.#element("small", "", services)),
+      this.#element("div", "", why || what, this.#element("small", "", why && what)),
+    );
   }
 
-  /**
-   * `since` is when the layer 2 holder began to announce the address. `moved` is true if the address moved in the last
-   * minute.
-   */
-  #renderAddress({
-    address,
-    services,
-    ports,
-    announcers,
-    interface: name,
-    pool,
-    since,
-    moved,
-  }: PageAddress): DomElement {
-    const holder = this.#element("td", announcers === "" ? "node bad" : "node", announcers || "<none>");
-    if (moved) holder.append(" ", this.#element("mark", "", "moved"));
+  #renderPending({ service, ports, status }: PendingRow): DomElement {
+    return this.#element(
+      "tr",
+      "",
+      this.#element("th", "quiet", "Pending"),
+      this.#renderServices(service, ports),
+      this.#renderStatus(status, "bad"),
+      this.#element("td", "node"),
+    );
+  }
+
+  #renderAddress(row: PageAddress): DomElement {
+    const { status, since, moved } = row;
+    const node = this.#element("td", "node", row.announcers);
+    if (moved) node.append(" ", this.#element("mark", "", "moved"));
+    const details = [row.interface, since && `since ${this.#formatTime(Date.parse(since))}`].filter(Boolean);
+    if (row.isHolderAnnouncing) node.append(this.#element("small", "", details.join(", ")));
     return this.#element(
       "tr",
       moved ? "moved" : "",
-      this.#element("th", "", address),
-      this.#element("td", "service", services || "<none>"),
-      this.#element("td", "ports", ports.replaceAll(",", ", ")),
-      holder,
-      this.#element("td", "wide-screen-only", name),
-      this.#element("td", "wide-screen-only", pool),
-      this.#element("td", "since", since === "" ? "" : this.#formatTime(Date.parse(since))),
+      this.#element("th", "", row.address, this.#element("small", "", `pool ${row.pool}`)),
+      this.#renderServices(row.services, row.ports),
+      this.#renderStatus(status, row.hasProblem ? "bad" : status === "Announced" ? "good" : "quiet"),
+      node,
     );
+  }
+
+  #renderServices(services: string, ports: string): DomElement {
+    const names = services.split(",").map((name) => this.#element("div", "", name));
+    return this.#element("td", "service", ...names, this.#element("small", "", ports.replaceAll(",", ", ")));
+  }
+
+  #renderStatus(status: string, tone: "good" | "bad" | "quiet"): DomElement {
+    return this.#element("td", "status", this.#element("span", tone, status));
   }
 
   #element(tag: string, className: string, ...content: readonly (DomElement | string)[]): DomElement {
@@ -192,10 +229,10 @@ export class Browser {
     return isToday ? date.toLocaleTimeString("en-GB") : date.toLocaleString("en-GB", day);
   }
 
-  /** Shows only the addresses whose row contains every word in the search box. */
+  /** Shows only the rows that contain every word in the search box. */
   #applyFilter(): void {
     const words = document.getElementById("find").value.toLowerCase().split(/\s+/);
-    for (const row of document.getElementById("addresses").children) {
+    for (const row of ["pending", "addresses"].flatMap((id) => [...document.getElementById(id).children])) {
       const text = [...row.children]
         .map((cell) => cell.textContent)
         .join(" ")

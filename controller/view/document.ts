@@ -18,15 +18,25 @@ export const DOCUMENT = `<!doctype html>
 <h1>Berth</h1>
 <p id="verdict" role="status">Loading…</p>
 <nav aria-label="On this page">
+<a href="#addresses-part">Addresses <b id="addresses-count"></b></a>
 <a href="#pools-part">Pools <b id="pools-count"></b></a>
 <a href="#nodes-part">Nodes <b id="nodes-count"></b></a>
 <a href="#moves-part">Moves <b id="moves-count"></b></a>
-<a href="#addresses-part">Addresses <b id="addresses-count"></b></a>
 </nav>
 </header>
 <p id="late" role="alert" hidden></p>
 <main id="main" hidden>
-<section id="problems-part" aria-label="Problems"><ul id="problems"></ul><b id="problems-count" hidden></b></section>
+<section id="problems-part" aria-label="Problems"><ul id="problems"></ul>
+<button id="show-all" type="button">Show all <span id="problems-count"></span> problems</button></section>
+<section id="addresses-part"><h2>Addresses</h2>
+<input id="find" type="search" placeholder="Find an address, Service or node" aria-label="Find an address, Service, port, pool or node">
+<table>
+<thead><tr><th>Address</th><th>Service</th><th>Status</th><th>Node</th></tr></thead>
+<tbody id="pending"></tbody>
+<tbody id="addresses"></tbody>
+</table>
+<div class="none"><p>No Service has an address yet. Once a pool exists, every Service of type LoadBalancer is assigned one:</p>
+<pre tabindex="0">kubectl expose deployment NAME --type=LoadBalancer --port=80</pre></div></section>
 <div id="side">
 <section id="pools-part"><h2>Pools</h2>
 <ul id="pools"></ul>
@@ -40,22 +50,14 @@ spec:
   addresses:
     - 192.168.1.200-192.168.1.220
 EOF</pre></div></section>
+<section id="sessions-part"><h2>BGP sessions</h2>
+<ul id="sessions"></ul></section>
 <section id="nodes-part"><h2>Nodes</h2>
 <ul id="nodes"></ul></section>
-<section id="sessions-part"><h2>BGP sessions</h2>
-<ul id="sessions"></ul><b id="sessions-count" hidden></b></section>
+</div>
 <section id="moves-part"><h2>Recent moves</h2>
 <ol id="moves"></ol>
 <p class="none">No address has moved since this controller started.</p></section>
-</div>
-<section id="addresses-part"><h2>Addresses</h2>
-<input id="find" type="search" placeholder="Find an address, Service, port or node" aria-label="Find an address, Service, port or node">
-<table>
-<thead><tr><th>Address</th><th>Service</th><th>Ports</th><th>Node</th><th class="wide-screen-only">Interface</th><th class="wide-screen-only">Pool</th><th>Since</th></tr></thead>
-<tbody id="addresses"></tbody>
-</table>
-<div class="none"><p>No Service has an address yet. Once a pool exists, every Service of type LoadBalancer is assigned one:</p>
-<pre tabindex="0">kubectl expose deployment NAME --type=LoadBalancer --port=80</pre></div></section>
 </main>
 </body>
 </html>

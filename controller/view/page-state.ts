@@ -2,9 +2,17 @@
  * The data that the web UI shows: the output of `kubectl berth status` and the most recent "moves", in which an address
  * was allocated, released or taken over by another node.
  */
-import { formatSessionRow } from "./bgp.ts";
+import { type AnnouncementMode, formatSessionRow } from "./bgp.ts";
 import type { Move } from "./moves.ts";
-import { type AddressRow, buildStatus, formatAnnouncers, formatUsage, type NodeRow } from "./status.ts";
+import { clusterProblem, formatProblem, type Problem } from "./problems.ts";
+import {
+  type AddressRow,
+  buildStatus,
+  formatAnnouncers,
+  formatUsage,
+  type NodeRow,
+  type PendingRow,
+} from "./status.ts";
 import type { ClusterView } from "./view.ts";
 
 /** The number of recent moves that are kept. */
@@ -17,18 +25,31 @@ const MOVE_HIGHLIGHT_MS = 60_000;
  */
 const API_UNRESPONSIVE_MS = 12_000;
 
+const MODE_LABELS: Readonly<Record<AnnouncementMode, string>> = {
+  layer2: "Layer 2",
+  bgp: "BGP",
+  both: "Layer 2 + BGP",
+  external: "Allocate only",
+};
+
+/** A page stays open while its controller is updated, so fields are only ever added. */
 export interface PageState {
   readonly problems: readonly string[];
+  readonly problemDetails: readonly Problem[];
   readonly pools: readonly PagePool[];
   readonly nodes: readonly NodeRow[];
   readonly bgpSessions: readonly PageSession[];
   /** The newest first. */
   readonly moves: readonly TimedMove[];
+  /** Those with a problem first. */
   readonly addresses: readonly PageAddress[];
+  readonly pendingServices: readonly PendingRow[];
 }
 
 export interface PagePool {
   readonly name: string;
+  readonly mode: string;
+  readonly warnings: readonly string[];
   /** The pool's address ranges, separated by commas. */
   readonly addresses: string;
   /** The pool's usage, one entry per IP family. `share` is the fraction of the addresses in use, from 0 to 1. */
@@ -40,6 +61,7 @@ export interface PageAddress extends AddressRow {
   readonly announcers: string;
   /** The address had a move within MOVE_HIGHLIGHT_MS, so its row is highlighted. */
   readonly moved: boolean;
+  readonly hasProblem: boolean;
 }
 
 export type PageSession = ReturnType<typeof formatSessionRow>;
@@ -56,17 +78,22 @@ export function buildPageState(view: ClusterView, moves: readonly TimedMove[], l
   const moved = new Set(
     moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),
   );
+  const problemDetails = [
+    ...(isApiUnresponsive
+      ? [clusterProblem("The controller cannot reach the API server. This page may be out of date")]
+      : []),
+    ...status.problemDetails,
+  ];
+  const faulty = new Set(problemDetails.flatMap(({ affected }) => affected.map(({ address }) => address)));
   return {
     ...status,
-    problems: [
-      ...(isApiUnresponsive ? ["The controller cannot reach the API server. This page may be out of date"] : []),
-      ...status.problems,
-    ],
+    problems: problemDetails.map(formatProblem),
+    problemDetails,
     // The fullest pools come first.
     pools: status.pools
-      .map(({ name, addresses, use }) => ({
-        name,
-        addresses,
+      .map(({ mode, use, ...pool }) => ({
+        ...pool,
+        mode: MODE_LABELS[mode],
         use: use.map((usage) => ({ text: formatUsage(usage), share: usage.share })),
       }))
       .sort((left, right) => fullness(right) - fullness(left) || compareNatural(left.name, right.name)),
@@ -74,8 +101,17 @@ export function buildPageState(view: ClusterView, moves: readonly TimedMove[], l
     bgpSessions: status.bgpSessions.map(formatSessionRow),
     moves,
     addresses: status.addresses
-      .map((row) => ({ ...row, announcers: formatAnnouncers(row), moved: moved.has(row.address) }))
-      .sort((left, right) => compareNatural(left.address, right.address)),
+      .map((row) => ({
+        ...row,
+        announcers: formatAnnouncers(row),
+        moved: moved.has(row.address),
+        hasProblem: faulty.has(row.address),
+      }))
+      .sort(
+        (left, right) =>
+          Number(right.hasProblem) - Number(left.hasProblem) || compareNatural(left.address, right.address),
+      ),
+    pendingServices: status.pendingServices.toSorted((left, right) => compareNatural(left.service, right.service)),
   };
 }
 

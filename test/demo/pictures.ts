@@ -1,22 +1,22 @@
 /**
- * Redraws the pictures in docs/ from a real failover. Run `make demo` first, which leaves the lab and the Service
- * `hello` running, and then `npx node test/demo/pictures.ts`.
+ * Redraws the pictures in docs/. `npx node test/demo/pictures.ts page` takes the screenshots of the status page, with
+ * example data. `npx node test/demo/pictures.ts failover` records a real failover. Run `make demo` first, which leaves
+ * the lab and the Service `hello` running.
  */
 
 import { writeFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { root } from "../../scripts/image/names.ts";
 import { Chromium } from "../controller/view/chromium.ts";
-import { Berth, berthNamespace, target } from "../e2e/berth.ts";
+import { serveExampleCluster } from "../controller/view/example-cluster.ts";
+import { Berth, target } from "../e2e/berth.ts";
 import { attach } from "../lab/lab.ts";
-import { Spawned } from "../lab/network/spawned.ts";
 import { runPodsOnOtherNodes } from "./pods.ts";
 import { drawTimeline, type Failover } from "./timeline.ts";
 
-const lab = attach();
-const berth = new Berth(lab);
-
-async function recordFailover(address: string): Promise<Failover> {
+async function recordFailover(): Promise<Failover> {
+  const lab = attach();
+  const berth = new Berth(lab);
+  const [address = ""] = await berth.addresses("hello", 2);
   const from = await berth.holder(address);
   await runPodsOnOtherNodes(berth, from);
   const capture = await lab.capture("c1", "arp");
@@ -38,28 +38,25 @@ async function recordFailover(address: string): Promise<Failover> {
 }
 
 async function screenshotStatusPage(): Promise<void> {
-  const cli = [process.execPath, `${root}/cli/main.ts`, "--kubeconfig", lab.kubeconfigPath];
   const browser = await Chromium.start();
-  const ui = new Spawned([...cli, "ui", "--port", "0"]);
   try {
-    await ui.until("the URL of the status page", ({ lines }) => lines.length > 0, 30_000);
-    const [url = ""] = /^http:\S+\//.exec(ui.lines[0] ?? "") ?? [];
     for (const scheme of ["light", "dark"] as const) {
-      await browser.open(url, { width: 1280, height: 780, scheme });
-      await browser.until(`document.querySelector("#moves")?.textContent.includes("holder-unreachable")`);
-      const { data } = await browser.send("Page.captureScreenshot");
-      writeFileSync(`${root}/docs/page-${scheme}.png`, Buffer.from(String(data), "base64"));
+      const page = await serveExampleCluster();
+      try {
+        await browser.open(page.url, { width: 1440, height: 1360, scheme });
+        await browser.until(`document.querySelector("#moves li")`);
+        const { data } = await browser.send("Page.captureScreenshot");
+        writeFileSync(`${root}/docs/page-${scheme}.png`, Buffer.from(String(data), "base64"));
+      } finally {
+        page.close();
+      }
     }
   } finally {
-    await ui.stop();
     await browser.close();
   }
 }
 
-await berth.kubectl("-n", berthNamespace, "set", "env", "deployment/berth-controller", "BERTH_UI=true");
-await berth.rollout("berth-controller", berthNamespace);
-const [address = ""] = await berth.addresses("hello", 2);
-writeFileSync(`${root}/docs/failover.svg`, drawTimeline(await recordFailover(address)));
-// Let the reconnected node renew its Lease, so that the page shows a healthy cluster.
-await sleep(15_000);
-await screenshotStatusPage();
+const picture = process.argv[2];
+if (picture === "page") await screenshotStatusPage();
+else if (picture === "failover") writeFileSync(`${root}/docs/failover.svg`, drawTimeline(await recordFailover()));
+else throw new Error(`unknown picture ${JSON.stringify(picture)}: use page or failover`);

@@ -3,6 +3,8 @@ import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/cluster.ts";
 import { Chromium } from "./chromium.ts";
+import { serveExampleCluster } from "./example-cluster.ts";
+import { notAnnounced } from "./fixtures.ts";
 import { type ServedPage, servePage, vipAfterFailover } from "./page-server.ts";
 
 let browser: Chromium;
@@ -23,13 +25,13 @@ test("shows and highlights a move without a reload", async () => {
   await browser.until(READY);
   expect(await browser.evaluate(text("#verdict"))).toBe("✓ No problems".slice(2));
   expect(await browser.evaluate(text("#addresses tr"))).toMatch(
-    /^10\.0\.0\.10\s+default\/web\s+80\/TCP\s+n1\s+eth0\s+lan/,
+    /^10\.0\.0\.10\s+pool lan\s+default\/web\s+80\/TCP\s+Announced\s+n1\s+eth0, since /,
   );
   expect(await browser.evaluate(text("#pools"))).toContain("1 of 2 IPv4");
   expect(await browser.evaluate(text("#side"))).not.toContain("BGP");
   shown.change("virtualips", vipAfterFailover());
   await browser.until("document.querySelector('#addresses mark')");
-  expect(await browser.evaluate(text("#addresses .node"))).toBe("n2 moved");
+  expect(await browser.evaluate(text("#addresses .node"))).toMatch(/^n2 moved\n/);
   expect(await browser.evaluate(text("#moves"))).toContain(
     "The previous node stopped replying\nn1 → n2 (holder-unreachable)",
   );
@@ -84,7 +86,7 @@ test("supports jumping to a section and searching for an address by keyboard", a
   });
   await browser.open(shown.url, { width: 360 });
   await browser.until(READY);
-  for (let links = 0; links < 4; links += 1) await browser.press("Tab");
+  await browser.press("Tab");
   expect(await browser.evaluate("getComputedStyle(document.activeElement).outlineStyle")).toBe("solid");
   await browser.press("Enter");
   expect(await browser.evaluate("location.hash")).toBe("#addresses-part");
@@ -104,6 +106,83 @@ test("suggests the next step when the cluster is empty", async () => {
   await browser.until(READY);
   expect(await browser.evaluate(text("#pools-part"))).toContain("kind: IPPool");
   expect(await browser.evaluate(text("#addresses-part"))).toContain("--type=LoadBalancer");
+});
+
+const all = (selector: string): string => `[...document.querySelectorAll(${JSON.stringify(selector)})]`;
+const visibleTexts = (selector: string): string =>
+  `${all(selector)}.filter((part) => part.checkVisibility()).map((part) => part.innerText.replace(/\\s+/g, " ").trim())`;
+const top = (selector: string): string => `document.querySelector("${selector}").getBoundingClientRect().top`;
+/** The cards and lists whose content is larger than they are. */
+const CLIPPED = `${all("section, section :is(ul, ol)")}
+  .filter((part) => part.scrollHeight > part.clientHeight + 1 || part.scrollWidth > part.clientWidth + 1)
+  .map((part) => part.id)`;
+
+async function openExample(width: number, scheme: "light" | "dark" = "light"): Promise<void> {
+  shown = await serveExampleCluster();
+  await browser.open(shown.url, { width, height: 844, scheme });
+  await browser.until(READY);
+}
+
+test.each([
+  [390, "light"],
+  [390, "dark"],
+  [1440, "light"],
+  [1440, "dark"],
+] as const)("shows modes, pending Services and reasons, with addresses first, in %i px, %s", async (width, scheme) => {
+  await openExample(width, scheme);
+  expect(await browser.evaluate(visibleTexts(".mode"))).toEqual(["Layer 2", "BGP", "Layer 2", "BGP", "Layer 2 + BGP"]);
+  expect((await browser.evaluate<string[]>(visibleTexts("tbody tr"))).slice(0, 3)).toEqual([
+    expect.stringMatching(/^Pending mail\/webmail.* PoolExhausted$/),
+    expect.stringMatching(/^192\.168\.1\.203 .*media\/jellyfin.* NoEndpoint$/),
+    expect.stringMatching(/^203\.0\.113\.8 .*shop\/storefront.* NoSession$/),
+  ]);
+  expect(await browser.evaluate(top("#addresses tr"))).toBeLessThan(700);
+  const [addresses, pools] = await browser.evaluate<number[]>(`[${top("#addresses-part")}, ${top("#pools-part")}]`);
+  expect(addresses).toBeLessThanOrEqual(pools ?? 0);
+  expect(await browser.evaluate(CLIPPED)).toEqual([]);
+  expect(await browser.evaluate("document.documentElement.scrollWidth")).toBe(width);
+  expect(await browser.evaluate(CONTRAST)).toBeGreaterThan(4.5);
+});
+
+test("wraps no Service or pool name in 1440 px", async () => {
+  await openExample(1440);
+  const wrapped = `${all(".service div, th small, #pools b")}.filter((part) => part.offsetHeight > 30).map((part) => part.innerText)`;
+  expect(await browser.evaluate(wrapped)).toEqual([]);
+});
+
+test.each([390, 840, 1200, 1440])("keeps a full-length IPv6 address inside its card in %i px", async (width) => {
+  const conditions = [notAnnounced("InterfaceNotFound", "no interface")];
+  const virtualips = [
+    vip("2001:db8:1111:2222:3333:4444:5555:6666", "web", { holder: "n1" }),
+    vip("10.0.0.10", "dns", { conditions }),
+  ];
+  shown = await servePage({ ...HEALTHY_CLUSTER, virtualips });
+  await browser.open(shown.url, { width });
+  await browser.until(READY);
+  expect(await browser.evaluate(CLIPPED)).toEqual([]);
+});
+
+test("links each Service in a problem to its row, and shows further problems on request", async () => {
+  await openExample(390);
+  const links = ["shop/storefront 203.0.113.8", "shop/api 203.0.113.9", "mail/webmail"];
+  expect(await browser.evaluate(visibleTexts("#problems a"))).toEqual(links);
+  await browser.evaluate("document.getElementById('show-all').click()");
+  expect(await browser.evaluate(visibleTexts("#problems a"))).toEqual([...links, "media/jellyfin 192.168.1.203"]);
+  await browser.evaluate(`${all("#problems a")}[1].click()`);
+  expect(await browser.evaluate(visibleTexts("tbody .service div"))).toEqual(["shop/api"]);
+  await browser.evaluate(`${all("#problems a")}[2].click()`);
+  expect(await browser.evaluate(visibleTexts("tbody .service div"))).toEqual(["mail/webmail"]);
+});
+
+test("shows a warning about a pool's spec with the pool", async () => {
+  shown = await servePage({
+    ...HEALTHY_CLUSTER,
+    ippools: [pool("lan", ["10.0.0.10"], { l2: { interfaces: ["^eth"] } })],
+  });
+  await browser.open(shown.url, { width: 390 });
+  await browser.until(READY);
+  expect(await browser.evaluate(text("#pools"))).toContain('"^eth" looks like a regular expression');
+  expect(await browser.evaluate(CONTRAST)).toBeGreaterThan(4.5);
 });
 
 /** Finds the lowest text contrast on the page by WCAG 2.2 (1.4.3), and the text that has it. */
@@ -148,6 +227,7 @@ test.each([
   await browser.open(shown.url, { width, scheme });
   await browser.until(READY);
   expect(await browser.evaluate("document.querySelectorAll('#addresses tr').length")).toBe(500);
+  expect(await browser.evaluate(CLIPPED)).toEqual([]);
   expect(await browser.evaluate("document.documentElement.scrollWidth")).toBe(width);
   expect(await browser.evaluate(CONTRAST)).toBeGreaterThan(4.5);
 });
