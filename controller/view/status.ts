@@ -296,7 +296,7 @@ function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly Node
 const PROXY_NOTES = {
   ready: [],
   awaited: ["starting: waits up to a minute to see whether kube-proxy runs"],
-  "not-ready": ["waiting for kube-proxy or its replacement"],
+  "not-ready": ["kube-proxy is not ready"],
 } as const;
 
 function nodeNotes(node: Node): readonly string[] {

@@ -178,6 +178,6 @@ test("status: tells a speaker that has never seen kube-proxy from one whose kube
   const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, leases }, "web");
   expect(buildStatus(snapshot).nodes.map(({ notes }) => notes)).toEqual([
     [expect.stringMatching(/^starting/)],
-    ["waiting for kube-proxy or its replacement"],
+    ["kube-proxy is not ready"],
   ]);
 });
