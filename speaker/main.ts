@@ -127,6 +127,7 @@ function createBgpSpeaker(
     deps: { clock: systemClock, random: systemRandom, log },
     createEngine: (onChange) => createBgpEngine({ node, clock: systemClock, log, onChange }),
     readGateways: () => listDefaultGateways(readRoutes4(), readRoutes6()),
+    readLease: () => heartbeat.lease,
     onReport: (report) => heartbeat.setBgpReport(report),
   });
 }

@@ -29,6 +29,8 @@ export interface DesiredSession {
   readonly routes: Routes;
   /** A change does not reset the session. */
   readonly bfd?: BfdTimers | undefined;
+  /** The previous process had this session until the hand-over. Only the first `configure` reads it. */
+  readonly isHandedOver?: boolean;
 }
 
 export interface SessionStatus extends SessionReport {

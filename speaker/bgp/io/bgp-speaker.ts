@@ -7,7 +7,12 @@ import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
 import { type BGPPeer, parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
-import { BGP_ANNOTATION, parseBgpReport, serializeBgpReport } from "../../../lib/model/bgp/report.ts";
+import {
+  BGP_ANNOTATION,
+  parseBgpReport,
+  type SessionReport,
+  serializeBgpReport,
+} from "../../../lib/model/bgp/report.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
@@ -35,6 +40,8 @@ export interface BgpSpeakerOptions {
   readonly deps: InformerDeps;
   readonly createEngine: (onChange: (sessions: readonly SessionStatus[]) => void) => BgpEngine;
   readonly readGateways: () => readonly string[];
+  /** This node's Lease as last seen. */
+  readonly readLease: () => SpeakerLease | undefined;
   /** Called with the serialised BgpReport whenever it changes. */
   readonly onReport: (report: string) => void;
 }
@@ -53,6 +60,8 @@ export class BgpSpeaker {
   /** As of the last poll. Undefined unless a BGPPeer needs them, because reading a large routing table is slow. */
   #gateways: readonly string[] | undefined;
   #sessions: readonly SessionStatus[] = [];
+  /** The sessions that the previous process had established when it handed the Lease over. */
+  #handedOver: readonly SessionReport[] = [];
   #sessionPlan: SessionPlan = { configs: [], impossible: [], warnings: new Map() };
   /** What the engine was last configured from. `settings` is everything but the routes. */
   #applied: { readonly plan: RoutePlan; readonly settings: unknown } | undefined;
@@ -101,6 +110,8 @@ export class BgpSpeaker {
 
   onHeartbeatEvent(event: HeartbeatEvent): void {
     if (event.type === "acting") {
+      const previous = parseBgpReport(this.#options.readLease()?.meta.annotations[BGP_ANNOTATION], event.adopt);
+      this.#handedOver = previous?.sessions.filter(({ isEstablished }) => isEstablished) ?? [];
       this.#holdsLease = true;
       this.#scheduleUpdate();
     }
@@ -204,6 +215,7 @@ export class BgpSpeaker {
         config,
         routes: plan.routes.get(config.peer) ?? new Map(),
         bfd: bfd.get(config.peer),
+        isHandedOver: this.#handedOver.some(({ address }) => address === config.address),
       })),
     );
     // An address can join or leave an aggregate without any change to the sessions.

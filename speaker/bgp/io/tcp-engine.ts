@@ -5,8 +5,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
+import { systemRandom } from "../../../lib/runtime/random.ts";
 import type { BgpEngine, SessionConfig, SessionStatus } from "../engine.ts";
-import { createSession, RETRY_MIN_MS, type StopCause } from "../protocol/session.ts";
+import { createSession, type StopCause } from "../protocol/session.ts";
 import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
 import { SessionRunner } from "./session-runner.ts";
 
@@ -45,8 +46,9 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
     closing.add(closed);
   };
 
-  const createRunner = (config: SessionConfig, delayMs: number) => {
-    const state = createSession(config, clock.monotonicMs() + delayMs, isFirstConfiguration);
+  const createRunner = (config: SessionConfig, isReopened: boolean) => {
+    const start = { now: clock.monotonicMs(), random: systemRandom, hasRestarted: isFirstConfiguration, isReopened };
+    const state = createSession(config, start);
     scheduleReport();
     return new SessionRunner(state, { node, clock, log, onChange: scheduleReport });
   };
@@ -66,10 +68,9 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
       const previous = runners;
       runners = new Map();
       const bfdUsers = new Map<string, BfdUser>();
-      for (const [key, { config, routes, bfd: timers }] of desired) {
-        // A router rejects a new connection while it is still clearing the old session.
-        const runner =
-          previous.get(key) ?? createRunner(config, closedAddresses.has(config.address) ? RETRY_MIN_MS : 0);
+      for (const [key, { config, routes, bfd: timers, isHandedOver }] of desired) {
+        const isReopened = closedAddresses.has(config.address) || (isFirstConfiguration && isHandedOver === true);
+        const runner = previous.get(key) ?? createRunner(config, isReopened);
         runners.set(key, runner);
         runner.setRoutes(routes);
         if (timers !== undefined) bfdUsers.set(key, { runner, timers });

@@ -31,13 +31,12 @@ import {
   type MessageType,
   type Notification,
 } from "./messages.ts";
+import { RETRY_MIN_MS, RetrySchedule, type SessionStart } from "./retry.ts";
 import { RouteTable } from "./route-table.ts";
 import { hasValidLengths } from "./updates.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const OPEN_TIMEOUT_MS = 10_000;
-export const RETRY_MIN_MS = 1_000;
-const RETRY_MAX_MS = 10_000;
 /** Requests for a route refresh within this time are served together, so that a flood of them costs little. */
 const REFRESH_DELAY_MS = 500;
 /** How often the node's addresses are read again. An IPv6 address can appear or change during an IPv4 session. */
@@ -104,7 +103,7 @@ export interface SessionState {
   phase: "idle" | "connecting" | "probing" | Connection;
   /** When the phase ends: the next attempt, the connect timeout, or the hold timer. */
   deadline: number;
-  retryMs: number;
+  readonly retries: RetrySchedule;
   failure: Failure;
   keepFailureUntil: number;
   /** Consecutive connection attempts with a password that timed out. */
@@ -117,17 +116,17 @@ interface Step {
   readonly effects: SessionEffect[];
 }
 
-/** @param hasRestarted Whether a previous process may have had this session. */
-export function createSession(config: SessionConfig, connectAt: number, hasRestarted: boolean): SessionState {
+export function createSession(config: SessionConfig, start: SessionStart): SessionState {
+  const retries = new RetrySchedule(start, config.restartSeconds);
   return {
     config,
     routes: new Map(),
-    hasRestarted,
+    hasRestarted: start.hasRestarted,
     phase: "idle",
-    deadline: connectAt,
-    retryMs: RETRY_MIN_MS,
+    deadline: retries.firstAttemptAt,
+    retries,
     failure: CONNECTING,
-    keepFailureUntil: 0,
+    keepFailureUntil: retries.reopenUntil,
     signedTimeouts: 0,
   };
 }
@@ -357,16 +356,14 @@ function reject(step: Step, notification: Notification): void {
 /** Closes the connection, and schedules the next attempt. */
 function retry(step: Step, failure: Failure, notification?: Notification): void {
   const { state, now } = step;
-  // The delay keeps growing if the router ends each session right after it is established.
   const establishedAt = typeof state.phase === "string" ? undefined : state.phase.establishedAt;
-  if (now - (establishedAt ?? now) >= RETRY_MAX_MS) state.retryMs = RETRY_MIN_MS;
+  const isRejected = notification !== undefined || isFromRouter(failure);
   close(step, notification);
-  state.deadline = now + state.retryMs;
+  state.deadline = state.retries.next(now, establishedAt === undefined ? undefined : now - establishedAt, isRejected);
   state.signedTimeouts = 0;
-  state.retryMs = Math.min(state.retryMs * 2, RETRY_MAX_MS);
   if (failure === CLOSED_BY_ROUTER && now < state.keepFailureUntil) return;
   state.failure = failure;
-  state.keepFailureUntil = notification !== undefined || isFromRouter(failure) ? now + KEEP_CAUSE_MS : 0;
+  state.keepFailureUntil = isRejected ? now + KEEP_CAUSE_MS : 0;
 }
 
 const isFromRouter = ({ reason }: Failure) => reason === "Notification" || reason === "WrongASN";

@@ -40,6 +40,7 @@ export class MeasuredSpeaker {
     deps: { clock: this.#time, random: seededRandom(1), log: silentLogger, scheduler: this.#time },
     createEngine,
     readGateways: () => [],
+    readLease: () => undefined,
     onReport: (report) => {
       this.report = report;
     },

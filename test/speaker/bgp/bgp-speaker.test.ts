@@ -3,7 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import { BGP_ANNOTATION, parseBgpReport } from "../../../lib/model/bgp/report.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
-import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
@@ -44,6 +44,7 @@ class Harness {
   /** Undefined until the engine is first configured. */
   desired: readonly DesiredSession[] | undefined;
   report = "";
+  lease: SpeakerLease | undefined;
   setSessions: (sessions: readonly SessionStatus[]) => void = () => {};
 
   constructor(strictExcludeLabel = false) {
@@ -63,6 +64,7 @@ class Harness {
         return { configure, stop: async (mode) => void this.stops.push(mode) };
       },
       readGateways: () => this.gateways,
+      readLease: () => this.lease,
       onReport: (report) => {
         this.report = report;
       },
@@ -341,6 +343,19 @@ describe("the report", () => {
     expect(JSON.parse(harness.report).announced).toEqual(["198.51.100.1", ADDRESS]);
     announce("203.0.113.0/24");
     expect(JSON.parse(harness.report).announced).toEqual([ADDRESS]);
+  });
+
+  test("tells a successor which sessions the hand-over closes", async () => {
+    const successor = new Harness();
+    successor.lease = parseSpeakerLease({
+      metadata: { name: "berth-speaker-n1", annotations: { [BGP_ANNOTATION]: await establish() } },
+    });
+    await successor.listPeers([peer("tor", { addresses: ["10.0.0.1", "10.0.0.2"] })]);
+    successor.speaker.onWatchEvent({ type: "node", name: "n1", node: HEALTHY });
+    successor.speaker.onWatchEvent({ type: "synced" });
+    successor.speaker.onHeartbeatEvent({ type: "acting", adopt: "i1" });
+    await nextUpdate();
+    expect(successor.desired?.map(({ isHandedOver }) => isHandedOver)).toEqual([true, false]);
   });
 
   test("keeps a successor that may not list BGPPeers from taking over", async () => {

@@ -164,6 +164,24 @@ test.concurrent("BGP stays up while the port is taken, and when the thread dies"
   expect(router.sessionDrops).toBe(0);
 });
 
+test.concurrent("FRR accepts the first connection after each hand-over, and keeps the route", async () => {
+  const { network, router, engine } = await setUp("frr");
+  const successors = await Promise.all([1, 2, 3].map(() => network.startEngine()));
+  const session = { config: configOf("192.0.2.9"), bfd: BFD };
+  let running = engine;
+  await running.command({ configure: [session] });
+  await running.until(UP);
+  for (const next of successors) {
+    // Both processes learn of the hand-over from the Lease, so the new one can be the first.
+    await next.command({ configure: [{ ...session, isHandedOver: true }] });
+    await running.command({ stop: "restart" });
+    await next.until(UP);
+    expect((await next.command())?.metrics).toMatch(/direction="sent",type="open"} 1$/m);
+    running = next;
+  }
+  expect(router.log.match(/neighbor .* Down .*/g)).toEqual(successors.map(() => expect.stringContaining("NSF")));
+});
+
 test.concurrent("while the router rejects BGP, BFD starts only with the third connection", async () => {
   const { router, engine } = await setUp("frr", { neighbour: "192.0.2.1" });
   await router.command("configure\nrouter bgp\nneighbor nodes shutdown");

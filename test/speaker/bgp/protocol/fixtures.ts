@@ -3,6 +3,7 @@ import { formatIp, type Ip, ipFromBytes, parseIp } from "../../../../lib/address
 import type { SessionConfig } from "../../../../speaker/bgp/engine.ts";
 import type { LocalAddresses } from "../../../../speaker/bgp/protocol/local-addresses.ts";
 import type { Message } from "../../../../speaker/bgp/protocol/messages.ts";
+import type { SessionStart } from "../../../../speaker/bgp/protocol/retry.ts";
 import {
   createSession,
   type SessionInput,
@@ -96,8 +97,13 @@ export class SimulatedSession {
   isRouterReading = true;
   local = LOCAL;
 
-  constructor(routes: readonly string[] = [], overrides: Partial<SessionConfig> = {}) {
-    this.state = createSession(sessionConfig("192.0.2.9", overrides), 0, true);
+  constructor(
+    routes: readonly string[] = [],
+    overrides: Partial<SessionConfig> = {},
+    start: Partial<SessionStart> = {},
+  ) {
+    const defaults = { now: 0, random: () => 0, hasRestarted: false, isReopened: false };
+    this.state = createSession(sessionConfig("192.0.2.9", overrides), { ...defaults, ...start });
     this.setRoutes(routes);
   }
 

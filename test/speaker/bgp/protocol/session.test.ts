@@ -139,6 +139,35 @@ describe("timers", () => {
       .attempt();
     expect(session.connectTimes.map((ms) => ms / 1_000)).toEqual([0, 1, 3, 7, 15, 25, 35, 46]);
   });
+
+  test("jitter shortens each delay by up to a quarter", () => {
+    const session = new SimulatedSession([], {}, { random: () => 1 });
+    for (let count = 0; count < 6; count++) session.connect().step(CLOSED);
+    expect(session.connectTimes).toEqual([0, 750, 2_250, 5_250, 11_250, 18_750]);
+  });
+
+  test("during a graceful restart, attempts are less than a second apart until the restart time ends", () => {
+    const session = new SimulatedSession([], { restartSeconds: 30 }, { hasRestarted: true });
+    while (session.now < 45_000) session.connect().step(CLOSED);
+    const delays = session.connectTimes.slice(1).map((ms, index) => ms - (session.connectTimes[index] ?? 0));
+    expect(delays).toEqual([...Array(38).fill(800), 1_000, 2_000, 4_000, 8_000]);
+  });
+
+  test.each([
+    ["a rejected OPEN", { asn: 65_001 }],
+    ["an established session", {}],
+  ])("%s ends the quick retries of a graceful restart", (_, config) => {
+    const session = new SimulatedSession([], config, { hasRestarted: true });
+    for (let count = 0; count < 4; count++) session.establish().step(CLOSED);
+    expect(session.connectTimes).toEqual([0, 1_000, 3_000, 7_000]);
+  });
+
+  test("after the node's own close, it lets the router clear the session, and does not blame it for 15 s", () => {
+    const session = new SimulatedSession([], { restartSeconds: 0 }, { isReopened: true });
+    while (session.now < 14_000) expect(session.connect().step(CLOSED).status.reason).toBe("Connecting");
+    expect(session.connectTimes.slice(0, 3)).toEqual([500, 1_300, 2_100]);
+    expect(session.connect().step(CLOSED).connect().step(CLOSED).status.reason).toBe("ClosedByRouter");
+  });
 });
 
 describe("the status", () => {
@@ -243,7 +272,7 @@ test("a restart is a shutdown unless both sides offer graceful restart", () => {
 });
 
 test("the Restart State bit is set only until the process's first session is established", () => {
-  const session = new SimulatedSession();
+  const session = new SimulatedSession([], {}, { hasRestarted: true });
   const restartField = () => /400a(....)/.exec(toHex(session.sent[0]?.body ?? hex("")))?.[1];
   session.connect().step(CLOSED).establish();
   expect(restartField()).toBe("800f");

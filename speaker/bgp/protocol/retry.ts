@@ -1,0 +1,57 @@
+/** Decides when a BGP session connects. Times are monotonic milliseconds. */
+import type { Random } from "../../../lib/runtime/random.ts";
+
+export const RETRY_MIN_MS = 1_000;
+const RETRY_MAX_MS = 10_000;
+/** RFC 4271 section 10 shortens each delay by up to a quarter, so that the nodes do not connect together. */
+const JITTER = 0.25;
+/**
+ * A router rejects a new connection while it clears the previous session. One second later, FRR 8.4 tries to connect to
+ * the node, and if the node's session opens at that moment, FRR ends it and drops the routes that it kept. These two
+ * delays avoid both moments.
+ */
+const REOPEN_DELAY_MS = 500;
+const RESTART_RETRY_MS = 800;
+/** How long a router may reject connections after the node has closed a session. GoBGP takes up to 7 s. */
+const REOPEN_MS = 15_000;
+
+export interface SessionStart {
+  readonly now: number;
+  readonly random: Random;
+  /** A previous process may have had this session, so the router may be keeping its routes. */
+  readonly hasRestarted: boolean;
+  /** This process or its predecessor has just closed a session with the router. */
+  readonly isReopened: boolean;
+}
+
+export class RetrySchedule {
+  readonly firstAttemptAt: number;
+  /** Until then, it is normal that the router closes connections. */
+  readonly reopenUntil: number;
+  readonly #random: Random;
+  /** Until then, the delay does not grow, because the router drops the routes when the restart time ends. */
+  #restartUntil: number;
+  #delayMs = RETRY_MIN_MS;
+
+  constructor({ now, random, hasRestarted, isReopened }: SessionStart, restartSeconds: number) {
+    this.firstAttemptAt = now + (isReopened ? REOPEN_DELAY_MS : 0);
+    this.reopenUntil = now + (isReopened ? REOPEN_MS : 0);
+    this.#random = random;
+    this.#restartUntil = Math.max(this.reopenUntil, now + (hasRestarted ? restartSeconds * 1_000 : 0));
+  }
+
+  /**
+   * Returns the time of the next attempt after a failure.
+   * @param upMs How long the session was established; undefined if it was not.
+   * @param isRejected Whether either side sent a NOTIFICATION.
+   */
+  next(now: number, upMs: number | undefined, isRejected: boolean): number {
+    if (upMs !== undefined || isRejected) this.#restartUntil = now;
+    if (now < this.#restartUntil) return now + RESTART_RETRY_MS;
+    // The delay keeps growing if the router ends each session right after it is established.
+    if ((upMs ?? 0) >= RETRY_MAX_MS) this.#delayMs = RETRY_MIN_MS;
+    const delayMs = this.#delayMs;
+    this.#delayMs = Math.min(delayMs * 2, RETRY_MAX_MS);
+    return now + delayMs * (1 - JITTER * this.#random());
+  }
+}
