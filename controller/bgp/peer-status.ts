@@ -1,5 +1,5 @@
 /** Derives the status of a BGPPeer from the speakers' reports. */
-import { type BGPPeer, parseBGPPeer } from "../../lib/model/bgp/peer.ts";
+import { type BGPPeer, parseBGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
 import {
   conditionJson,
   type DesiredCondition,
@@ -64,21 +64,23 @@ export function parsePeerWithStatus(raw: Json): PeerWithStatus | undefined {
 export interface PeerStatusPlan {
   /** For a merge patch. */
   readonly status: JsonObject;
-  /** Describes the sessions that have just gone down, if any. */
-  readonly warning: string | undefined;
+  /** The events for what has just gone wrong. */
+  readonly warnings: readonly { readonly reason: string; readonly message: string }[];
 }
 
 /** Returns undefined if the status is up to date. `nowText` is the current time in RFC 3339 format. */
 export function planPeerStatus(
   peer: PeerWithStatus,
   speakers: readonly Speaker[],
+  turn: ResetTurn | undefined,
   nowText: string,
 ): PeerStatusPlan | undefined {
   const wasConnected = new Set(peer.connectedNodes.map(({ name }) => name));
   const wasDown = (node: string, address?: string) =>
     peer.status.downSessions.some((down) => down.node === node && (address ?? down.address) === down.address);
   // A new leader must not bring back a node that its predecessor found dead: other nodes might withdraw in its favour.
-  const trusted = speakers.filter(({ node, isConfirmed }) => isConfirmed || wasConnected.has(node) || wasDown(node));
+  const wasAlive = (node: string) => wasConnected.has(node) || wasDown(node) || node === turn?.node;
+  const trusted = speakers.filter(({ node, isConfirmed }) => isConfirmed || wasAlive(node));
   const sessions = trusted.flatMap(({ node, report }) =>
     (report?.sessions ?? [])
       .filter((session) => session.peer === peer.meta.name)
@@ -86,9 +88,12 @@ export function planPeerStatus(
   );
   const established = sessions.filter(({ isEstablished }) => isEstablished);
   const down = sessions.filter(({ isEstablished }) => !isEstablished);
-  const connectedNodes = [...new Map(established.map((session) => [session.node, session])).values()].flatMap(
+  // A node that is about to reset is left out, so that the nodes that have withdrawn in its favour announce in time.
+  const staying = established.filter(({ node }) => node !== turn?.node || turn.request === undefined);
+  const connectedNodes = [...new Map(staying.map((session) => [session.node, session])).values()].flatMap(
     ({ node: name, rank, selectors }) => (rank === undefined ? [] : [{ name, rank, ...(selectors && { selectors }) }]),
   );
+  const reset = sessions.some(({ node }) => node === turn?.node) ? turn : undefined;
   const status = {
     observedGeneration: peer.meta.generation,
     addresses:
@@ -102,18 +107,37 @@ export function planPeerStatus(
       message: truncateToBytes(message, NOTE_MAX_BYTES),
     })),
   };
-  const ready = readyCondition(peer, established, down);
-  const isSame = JSON.stringify([status, connectedNodes]) === JSON.stringify([peer.status, peer.connectedNodes]);
+  const failed = trusted.find(({ report }) => report?.failedPeer === peer.meta.name)?.node;
+  const ready = failed === undefined ? readyCondition(peer, established, down) : resetFailedCondition(failed, down);
+  const isSame =
+    JSON.stringify([status, connectedNodes, reset]) === JSON.stringify([peer.status, peer.connectedNodes, peer.reset]);
   if (isSame && isConditionUpToDate(peer.conditions, ready)) return undefined;
   const condition = stampCondition(peer.conditions, ready, { nowText, observedGeneration: peer.meta.generation });
   // A speaker that has just started, or whose BGPPeer was edited, reports Connecting until its first attempt ends.
   const lost = status.downSessions.filter(
     ({ node, address, reason }) => wasConnected.has(node) && !wasDown(node, address) && reason !== "Connecting",
   );
+  const hasJustFailed = failed !== undefined && !peer.conditions.some(({ reason }) => reason === RESET_FAILED);
   return {
-    status: { ...status, connectedNodes, conditions: [conditionJson(condition)] },
-    warning: lost.length === 0 ? undefined : `Session down from ${describeSessions(lost)}`,
+    status: {
+      ...status,
+      connectedNodes,
+      reset: reset === undefined ? null : { node: reset.node, request: reset.request ?? null },
+      conditions: [conditionJson(condition)],
+    },
+    warnings: [
+      ...(lost.length === 0 ? [] : [{ reason: "SessionDown", message: `Session down from ${describeSessions(lost)}` }]),
+      ...(hasJustFailed ? [{ reason: RESET_FAILED, message: ready.message }] : []),
+    ],
   };
+}
+
+function resetFailedCondition(node: string, down: readonly NodeSession[]): DesiredCondition {
+  const problem = `${node} has not reconnected after an edit, so no other node resets its sessions`;
+  const remedy = "Revert the edit, or configure the router to match it";
+  const ownFirst = down.toSorted((left, right) => Number(right.node === node) - Number(left.node === node));
+  const cause = down.length === 0 ? "" : `. Down from ${describeSessions(ownFirst)}`;
+  return { type: "Ready", status: "False", reason: RESET_FAILED, message: `${problem}. ${remedy}${cause}` };
 }
 
 function readyCondition(

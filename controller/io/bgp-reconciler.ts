@@ -9,6 +9,7 @@ import type { Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
+import type { ResetTurn } from "../../lib/model/bgp/peer.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
@@ -17,6 +18,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { type PeerWithStatus, planPeerStatus } from "../bgp/peer-status.ts";
 import { BgpReports, type Speaker } from "../bgp/reports.ts";
+import { nextResetTurn } from "../bgp/resets.ts";
 import { planVipStatus } from "../bgp/vip-status.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
@@ -64,6 +66,8 @@ export class BgpReconciler {
   #lastScan: { readonly atMs: number; readonly speakers: readonly Speaker[]; readonly shared: string } | undefined;
   /** Undefined while BGP is not in use, or this process is not the leader. */
   #reports: BgpReports | undefined;
+  /** Kept here because the cache can lag behind the statuses that name it. A new leader reads it from them. */
+  #turn: ResetTurn | undefined;
 
   constructor(deps: BgpReconcilerDeps) {
     this.#deps = deps;
@@ -142,15 +146,15 @@ export class BgpReconciler {
       this.#lastWriteMs.delete(key);
       return DONE;
     }
-    const plan = planPeerStatus(peer, reports.speakers(), nowText);
+    this.#turn = nextResetTurn(this.#turn, reports.speakers());
+    const plan = planPeerStatus(peer, reports.speakers(), this.#turn, nowText);
     if (plan === undefined) return DONE;
     const { meta } = peer;
     const intervalMs = (JSON.stringify(plan.status).length * reports.speakers().length) / PEER_STATUS_BYTES_PER_MS;
     const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
-    if (outcome.type === "done" && plan.warning !== undefined) {
-      const message = plan.warning;
-      warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, reason: "SessionDown", action: "Announce", message });
-    }
+    if (outcome.type !== "done") return outcome;
+    for (const warning of plan.warnings)
+      warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, action: "Announce", ...warning });
     return outcome;
   }
 
@@ -159,6 +163,7 @@ export class BgpReconciler {
     if (this.#addresses.size === 0 && bgpPeers.list().length === 0) this.clear();
     else if (this.#reports === undefined) {
       this.#reports = new BgpReports(leases.list(), renewals, clock.monotonicMs());
+      this.#turn = bgpPeers.list().find(({ reset }) => reset !== undefined)?.reset;
       enqueue("bgp:expire");
     }
   }

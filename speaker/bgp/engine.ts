@@ -3,7 +3,6 @@ import type { RouteAttributes } from "../../lib/model/bgp/attributes.ts";
 import type { BfdTimers } from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
 
-/** A change to any of these fields resets the session. */
 export interface SessionConfig {
   /** The name of the BGPPeer. With `address`, it identifies the session. */
   readonly peer: string;
@@ -21,6 +20,14 @@ export interface SessionConfig {
   readonly sourceInterface?: string | undefined;
 }
 
+export const sessionKey = ({ peer, address }: Pick<SessionConfig, "peer" | "address">): string => `${peer}/${address}`;
+
+/** Whether an established session must be closed for the change. New timers can wait for the next connection. */
+export function needsReset(before: SessionConfig, after: SessionConfig): boolean {
+  const fields = ["port", "asn", "localAsn", "password", "sourceInterface"] as const;
+  return fields.some((field) => before[field] !== after[field]);
+}
+
 /** By prefix in canonical form, such as "10.0.0.0/24". A host route has no length: "10.0.0.1". */
 export type Routes = ReadonlyMap<string, RouteAttributes>;
 
@@ -36,6 +43,8 @@ export interface DesiredSession {
 export interface SessionStatus extends SessionReport {
   /** The prefixes that have been sent to the router and not withdrawn. Empty unless the session is established. */
   readonly announced: ReadonlySet<string>;
+  /** The session is established, and has sent its initial routes. */
+  readonly hasSentRoutes?: boolean;
 }
 
 export interface BgpEngine {

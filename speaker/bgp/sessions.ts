@@ -42,7 +42,7 @@ export function planSessions({ peers, gateways, links, passwords }: SessionInput
     const reportImpossible = (address: string, reason: string, message: string) =>
       impossible.push({ peer, address, isEstablished: false, reason, message });
     const { password, problem } = passwords.get(peer) ?? {};
-    if (problem !== undefined && problem.reason !== "Connecting")
+    if (password !== undefined && problem !== undefined && problem.reason !== "Connecting")
       warnings.set(peer, `the speaker uses the last known password until it restarts, because ${problem.message}`);
     const link = links.get(interfaceName ?? "");
     const routers = new Set(link?.addresses ?? (addresses.length > 0 ? addresses.map(canonicalAddress) : gateways));

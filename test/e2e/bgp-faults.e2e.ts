@@ -157,19 +157,21 @@ test("after a pulled cable, the hold time ends the node's routes, without waitin
 test.each([
   ["router", { asn: 64999 }, /64500.*64999|64999.*64500/],
   ["bird", { localASN: 64999 }, /64999/],
-])("BGPPeer %s with the wrong %j says so, and recovers after the fix", async (name, spec, message) => {
-  await network.patch(`bgpp/${name}`, spec);
-  const down = ALL_NODES.map((node) => ({ node, reason: "WrongASN", message: expect.stringMatching(message) }));
-  await network.untilPeerStatus(name, { sessions: "0/3", downSessions: down });
-  expect(await berth.kubectl("get", "bgpp", name)).toMatch(message);
-  await network.patch(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
-  await network.untilNextHops(addresses, ALL_NODES, 60_000);
-});
+])(
+  "BGPPeer %s with the wrong %j says so, resets one node only, and recovers after the fix",
+  async (name, spec, message) => {
+    await network.patch(`bgpp/${name}`, spec);
+    const down = [{ reason: "WrongASN", message: expect.stringMatching(message) }];
+    await network.untilPeerStatus(name, { sessions: "2/3", downSessions: down });
+    expect(await berth.kubectl("get", "bgpp", name, "-o", "wide")).toMatch(message);
+    await network.patch(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
+    await network.untilNextHops(addresses, ALL_NODES, 60_000);
+  },
+);
 
 test("a BGPPeer reports a host without BGP, and without addresses it peers with the default gateway", async () => {
   await network.patch("bgpp/router", { addresses: [lab.host("c1").ipv4] });
-  const downSessions = ALL_NODES.map((node) => ({ node, reason: "Refused" }));
-  await network.untilPeerStatus("router", { sessions: "0/3", downSessions });
+  await network.untilPeerStatus("router", { sessions: "2/3", downSessions: [{ reason: "Refused" }] });
   await network.patch("bgpp/router", { addresses: null });
   await network.untilPeerStatus("router", { sessions: "3/3" });
   await network.untilNextHops(addresses, ALL_NODES);

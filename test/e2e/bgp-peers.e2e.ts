@@ -94,10 +94,10 @@ test("the status has the commands that grant the permission and create the Secre
   await berth.kubectl("-n", berthNamespace, "delete", "role,rolebinding", `berth-secret-${SECRET}`);
 });
 
-test("a changed password resets only its own sessions, which are down until the router has it too", async () => {
+test("a changed password resets one session of its BGPPeer, and the others follow once the router has it too", async () => {
   await setPassword(SECOND);
-  await untilDown("TimeoutWithPassword");
-  expect(network.sessionDrops).toEqual([ALL_NODES.length, 0]);
+  await network.untilPeerStatus("router", { sessions: "2/3", downSessions: [{ reason: "TimeoutWithPassword" }] });
+  expect(network.sessionDrops).toEqual([1, 0]);
   await network.router("frr").command(`configure\nrouter bgp\nneighbor nodes password ${SECOND}`);
   await network.untilNextHops(addresses, ALL_NODES);
   expect(network.sessionDrops).toEqual([ALL_NODES.length, 0]);

@@ -27,7 +27,19 @@ export interface BGPPeer {
   readonly restartSeconds: number;
   /** From the status: the nodes that have an established session, sorted by name. */
   readonly connectedNodes: readonly ConnectedNode[];
+  /** From the status. Undefined unless that node has sessions with this BGPPeer. */
+  readonly reset: ResetTurn | undefined;
   readonly conditions: readonly Condition[];
+}
+
+/** The reason of the Ready condition while a node's sessions have not come back after an edit. */
+export const RESET_FAILED = "ResetFailed";
+
+/** The node that other nodes wait for before they interrupt their sessions. */
+export interface ResetTurn {
+  readonly node: string;
+  /** The `BgpReport.resetRequest` that is granted. Absent once the node is reconnecting. */
+  readonly request?: number | undefined;
 }
 
 export interface BfdTimers {
@@ -50,6 +62,7 @@ export function parseBGPPeer(raw: Json): BGPPeer | undefined {
   const status = fields(fields(raw)["status"]);
   const asn = asInteger(spec["asn"]);
   const bfd = asObject(spec["bfd"]);
+  const reset = asObject(status["reset"]);
   const rawSelector = spec["nodeSelector"] ?? undefined;
   const nodeSelector = rawSelector === undefined ? undefined : parseLabelSelector(rawSelector);
   if (meta === undefined || asn === undefined || (rawSelector !== undefined && nodeSelector === undefined))
@@ -74,6 +87,7 @@ export function parseBGPPeer(raw: Json): BGPPeer | undefined {
         rank: asInteger(rank) ?? 0,
         ...(selectors ? { selectors: texts(selectors) } : {}),
       })),
+    reset: reset && { node: asText(reset["node"]) ?? "", request: asInteger(reset["request"]) },
     conditions: parseConditions(status["conditions"]),
   };
 }

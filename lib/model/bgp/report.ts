@@ -22,7 +22,17 @@ export interface SessionReport {
   readonly isBfdUp?: boolean | undefined;
 }
 
-export interface BgpReport {
+/** A node's part in resetting sessions one node at a time. All fields are absent while it has none. */
+export interface ResetReport {
+  /** The node waits for its turn to apply an edit. Each request has another number. */
+  readonly resetRequest?: number | undefined;
+  /** The node's sessions are not back yet, so no other node should interrupt its own. */
+  readonly isReconnecting?: boolean | undefined;
+  /** The BGPPeer whose sessions have not come back after an edit. */
+  readonly failedPeer?: string | undefined;
+}
+
+export interface BgpReport extends ResetReport {
   /** The speaker process that wrote the report. The report is void once the Lease names another process. */
   readonly instance: string;
   /**
@@ -70,5 +80,8 @@ export function parseBgpReport(text: string | undefined, instance: string): BgpR
         isBfdUp: asBoolean(session["isBfdUp"]),
       })),
     announced: parseAddressSet(texts(report["announced"])),
+    resetRequest: asInteger(report["resetRequest"]),
+    isReconnecting: asBoolean(report["isReconnecting"]),
+    failedPeer: asText(report["failedPeer"]),
   };
 }

@@ -16,12 +16,13 @@ import {
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
-import { systemScheduler } from "../../../lib/runtime/scheduler.ts";
+import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { AGENT_RESTART_MS, type NodeObjectInfo } from "../../eligibility/node.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { AnnouncedAddresses } from "../announced-addresses.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
+import { ResetPacer, type ResetStep } from "../resets.ts";
 import { RoutePlanner } from "../route-planner.ts";
 import { type OwnNode, type RoutePlan, rankOf } from "../routes.ts";
 import { describeLostPeer, planSessions, reportSessions, type SessionPlan } from "../sessions.ts";
@@ -53,6 +54,9 @@ export class BgpSpeaker {
   readonly #discovery: RouterDiscovery;
   readonly #planner = new RoutePlanner();
   readonly #endpoints: SettledEndpoints;
+  readonly #pacer: ResetPacer;
+  readonly #pacerTimer: WakeTimer;
+  #paced: ResetStep | undefined;
   #node: OwnNode;
   #cancelAgentTimer = (): void => {};
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
@@ -77,6 +81,8 @@ export class BgpSpeaker {
     const { node: name, strictExcludeLabel } = options;
     this.#node = { name, info: undefined, strictExcludeLabel, wasProxyReady: false };
     const update = () => this.#scheduleUpdate();
+    this.#pacer = new ResetPacer(name);
+    this.#pacerTimer = new WakeTimer(options.deps.scheduler ?? systemScheduler, update);
     this.#endpoints = new SettledEndpoints(name, options.deps.scheduler ?? systemScheduler, (service) => {
       if (this.#planner.markStale(service)) update();
     });
@@ -91,11 +97,14 @@ export class BgpSpeaker {
     this.#peers.start();
   }
 
-  /** Why this process would lose the sessions if it took over from the one that `lease` names; undefined if it would not. */
+  /** Why routes could be lost if this process took over now from the one that `lease` names; undefined if none would. */
   takeOverProblem(lease: SpeakerLease | undefined): string | undefined {
-    const sessions = parseBgpReport(lease?.meta.annotations[BGP_ANNOTATION], lease?.instance ?? "")?.sessions ?? [];
-    if (sessions.length === 0 || this.#peers.list().length > 0) return describeLostPeer(this.#sessionPlan, sessions);
-    return "the running speaker has BGP sessions, but this one sees no BGPPeer: allow it to list and watch bgppeers";
+    const running = parseBgpReport(lease?.meta.annotations[BGP_ANNOTATION], lease?.instance ?? "");
+    if (running === undefined || running.sessions.length === 0) return undefined;
+    if (this.#peers.list().length === 0)
+      return "the running speaker has BGP sessions, but this one sees no BGPPeer: allow it to list and watch bgppeers";
+    const now = this.#options.deps.clock.monotonicMs();
+    return describeLostPeer(this.#sessionPlan, running.sessions) ?? this.#pacer.takeOverProblem(running, now);
   }
 
   onWatchEvent(event: WatchEvent): void {
@@ -195,28 +204,28 @@ export class BgpSpeaker {
     if (!this.#isSynced || !this.#peers.synced || this.#stopped !== undefined) return;
     // A successor plans its sessions while it waits for the Lease, so that it knows whether it can open them.
     this.#planSessions();
+    const [peers, now] = [this.#peers.list(), this.#options.deps.clock.monotonicMs()];
+    this.#pacer.observe(peers, now);
     if (!this.#holdsLease) return;
-    const peers = this.#peers.list();
     const isUnused = peers.length + this.#planner.addressCount === 0;
     if (this.#engine === undefined && (this.#passwords.isLoading || isUnused)) return;
     this.#engine ??= this.#options.createEngine((sessions) => {
       this.#sessions = sessions;
       this.#announced.update(sessions, this.#applied?.plan.aggregates);
       this.#publishReport();
+      this.#scheduleUpdate();
     });
+    const inputs = { peers, plan: this.#sessionPlan, sessions: this.#sessions, handedOver: this.#handedOver };
+    const paced = this.#pacer.step(inputs, now);
+    this.#paced = paced;
+    this.#pacerTimer.set(paced.wakeAt, now);
     const plan = this.#planner.plan(this.#node, peers, this.#endpoints.byService);
-    const bfd = new Map(peers.map((peer) => [peer.meta.name, peer.bfd]));
-    const settings = [this.#sessionPlan, bfd];
+    const settings = [paced.sessions, paced.plan, paced.report];
     const before = this.#applied;
     if (plan === before?.plan && isDeepStrictEqual(settings, before.settings)) return;
     this.#applied = { plan, settings };
     this.#engine.configure(
-      this.#sessionPlan.configs.map((config) => ({
-        config,
-        routes: plan.routes.get(config.peer) ?? new Map(),
-        bfd: bfd.get(config.peer),
-        isHandedOver: this.#handedOver.some(({ address }) => address === config.address),
-      })),
+      paced.sessions.map((session) => ({ ...session, routes: plan.routes.get(session.config.peer) ?? new Map() })),
     );
     // An address can join or leave an aggregate without any change to the sessions.
     if (plan.aggregates.size > 0) this.#announced.update(this.#sessions, plan.aggregates);
@@ -242,10 +251,11 @@ export class BgpSpeaker {
       rank: rankOf(this.#node),
       selectors: this.#applied?.plan.selectors,
       sessions: reportSessions(
-        this.#sessionPlan,
-        this.#sessions.map(({ announced: _, ...session }) => session),
+        this.#paced?.plan ?? this.#sessionPlan,
+        this.#sessions.map(({ announced: _, hasSentRoutes: __, ...session }) => session),
       ),
       announced: this.#announced.set,
+      ...this.#paced?.report,
     });
     if (report === this.#report) return;
     this.#report = report;

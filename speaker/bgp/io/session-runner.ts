@@ -41,7 +41,6 @@ export interface RunnerOptions {
 }
 
 export class SessionRunner {
-  readonly config: SessionConfig;
   readonly #state: SessionState;
   readonly #options: RunnerOptions;
   readonly #labels: { readonly peer: string; readonly address: string };
@@ -58,12 +57,20 @@ export class SessionRunner {
 
   /** The session starts with the first call of `setRoutes`. */
   constructor(state: SessionState, options: RunnerOptions) {
-    this.config = state.config;
     this.#state = state;
     this.#options = options;
     this.#labels = { peer: state.config.peer, address: state.config.address };
     this.#status = sessionStatus(state);
     this.#setGauges();
+  }
+
+  get config(): SessionConfig {
+    return this.#state.config;
+  }
+
+  /** Takes new timers for the next connection. Nothing else may differ. */
+  set config(config: SessionConfig) {
+    this.#state.config = config;
   }
 
   get status(): SessionStatus {
@@ -197,7 +204,7 @@ export class SessionRunner {
     const status = sessionStatus(this.#state);
     const { isEstablished, reason, message } = status;
     const isSameState = reason === before.reason && message === before.message;
-    if (isSameState && status.announced === before.announced) return;
+    if (isSameState && status.announced === before.announced && status.hasSentRoutes === before.hasSentRoutes) return;
     this.#status = status;
     this.#setGauges();
     if (before.isEstablished && !isEstablished) sessionDowns.inc({ ...this.#labels, reason });

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
-import type { BgpEngine, SessionConfig, SessionStatus } from "../engine.ts";
+import { type BgpEngine, needsReset, type SessionConfig, type SessionStatus, sessionKey } from "../engine.ts";
 import { createSession, type StopCause } from "../protocol/session.ts";
 import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
 import { SessionRunner } from "./session-runner.ts";
@@ -22,8 +22,6 @@ export interface BgpEngineOptions {
    */
   readonly onChange: (sessions: readonly SessionStatus[]) => void;
 }
-
-const keyOf = ({ peer, address }: SessionConfig) => `${peer}/${address}`;
 
 export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions): BgpEngine {
   let runners = new Map<string, SessionRunner>();
@@ -56,20 +54,25 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
   return {
     configure(sessions) {
       if (isStopped) return;
-      const desired = new Map(sessions.map((session) => [keyOf(session.config), session]));
-      const closedAddresses = new Set<string>();
+      const desired = new Map(sessions.map((session) => [sessionKey(session.config), session]));
+      const closed: SessionConfig[] = [];
       for (const [key, runner] of runners) {
-        if (isDeepStrictEqual(desired.get(key)?.config, runner.config)) continue;
+        const config = desired.get(key)?.config;
+        if (config && runner.status.isEstablished && !needsReset(runner.config, config)) runner.config = config;
+        if (isDeepStrictEqual(config, runner.config)) continue;
         stopRunner(runner, desired.has(key) ? "reconfigured" : "removed");
         runners.delete(key);
-        closedAddresses.add(runner.config.address);
+        closed.push(runner.config);
         scheduleReport();
       }
       const previous = runners;
       runners = new Map();
       const bfdUsers = new Map<string, BfdUser>();
       for (const [key, { config, routes, bfd: timers, isHandedOver }] of desired) {
-        const isReopened = closedAddresses.has(config.address) || (isFirstConfiguration && isHandedOver === true);
+        // Another address of the same BGPPeer can be the same router.
+        const isReopened =
+          closed.some(({ peer, address }) => peer === config.peer || address === config.address) ||
+          (isFirstConfiguration && isHandedOver === true);
         const runner = previous.get(key) ?? createRunner(config, isReopened);
         runners.set(key, runner);
         runner.setRoutes(routes);

@@ -48,6 +48,10 @@ export class RouteTable {
     return this.#snapshot;
   }
 
+  get isEndOfRibSent(): boolean {
+    return this.#isEndOfRibSent;
+  }
+
   /** Why some of the routes cannot be announced, or "". */
   get warning(): string {
     return this.#warning;

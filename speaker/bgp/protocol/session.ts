@@ -96,7 +96,8 @@ interface Connection {
 }
 
 export interface SessionState {
-  readonly config: SessionConfig;
+  /** Only its timers change. An established connection keeps those that it has negotiated. */
+  config: SessionConfig;
   routes: Routes;
   /** The Restart State bit of RFC 4724, which tells the router not to wait for this node's End-of-RIB. */
   hasRestarted: boolean;
@@ -134,8 +135,8 @@ export function createSession(config: SessionConfig, start: SessionStart): Sessi
 export function sessionStatus({ config: { peer, address }, phase, failure }: SessionState): SessionStatus {
   if (typeof phase === "string" || phase.table === undefined || phase.establishedAt === undefined)
     return { peer, address, isEstablished: false, ...failure, announced: NO_ROUTES };
-  const { warning, announced } = phase.table;
-  return { peer, address, isEstablished: true, reason: "", message: warning, announced };
+  const { warning, announced, isEndOfRibSent } = phase.table;
+  return { peer, address, isEstablished: true, reason: "", message: warning, announced, hasSentRoutes: isEndOfRibSent };
 }
 
 /** Never throws, whatever the router sends. The caller must send a "tick" at `wakeAt`. */

@@ -457,6 +457,7 @@ describe("passwords", () => {
     expect(harness.report).not.toContain("s3cret");
     harness.speaker.relistIfStale();
     await respond(harness, list(secret("changed", "2")));
+    await harness.time.advance(90_000);
     expect([passwordsOf(harness), reportOf(harness)?.message]).toEqual([["changed"], ""]);
   });
 

@@ -28,11 +28,12 @@ withEachRouter("%s: routes follow the configuration, without a reset", async (ki
     { isEstablished: false, reason: "Connecting" },
   ]);
   await eventually(() =>
-    expect(first.sessions).toMatchObject([{ isEstablished: true, message: "", announced: [VIP4, VIP6] }]),
+    expect(first.sessions).toMatchObject([{ isEstablished: true, hasSentRoutes: true, message: "", announced: [VIP4, VIP6] }]),
   );
 
   const many = manyAddresses(1_000);
-  first.configure([config], many);
+  // New timers wait for the next connection.
+  first.configure([{ ...config, holdSeconds: 30, restartSeconds: 0 }], many);
   await eventually(async () => expect(Object.keys(await router.routes()).sort()).toEqual(many.toSorted()));
   first.configure([config], [VIP4, VIP6]);
   await expectRoutes(ROUTES);
@@ -42,6 +43,18 @@ withEachRouter("%s: routes follow the configuration, without a reset", async (ki
   );
   await first.stop("withdraw");
   await expectRoutes({});
+});
+
+test.concurrent("an established session takes new timers when it next connects", async () => {
+  const { router, startEngine, expectRoutes } = await setUp("frr", EBGP);
+  const engine = await startEngine();
+  engine.configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
+  await expectRoutes(ROUTES);
+  engine.configure([sessionConfig(ROUTER4, { holdSeconds: 30 })], [VIP4]);
+  await expectRoutes({ [VIP4]: ROUTES[VIP4] });
+  expect(await router.command(SHOW_NEIGHBOUR.frr)).toMatch(/Hold time is 9\b/);
+  await router.command("clear bgp *");
+  await eventually(async () => expect(await router.command(SHOW_NEIGHBOUR.frr)).toMatch(/Hold time is 30\b/));
 });
 
 // GoBGP refuses connections for 5 s after each close, and OpenBGPD for a minute after the second.
