@@ -125,7 +125,7 @@ function createBgpSpeaker(
     api,
     namespace,
     deps: { clock: systemClock, random: systemRandom, log },
-    createEngine: (onChange) => createBgpEngine({ node, clock: systemClock, log, onChange }),
+    createEngine: (onChange, internalIps) => createBgpEngine({ node, internalIps, clock: systemClock, log, onChange }),
     readGateways: () => listDefaultGateways(readRoutes4(), readRoutes6()),
     readLease: () => heartbeat.lease,
     onReport: (report) => heartbeat.setBgpReport(report),

@@ -24,7 +24,12 @@ import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
 
 export type NodeWatchEvent =
   /** `NodeObjectInfo` has the fields of a Node that affect announcing, such as its labels and readiness. */
-  | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
+  | {
+      readonly type: "node";
+      readonly name: string;
+      readonly node: NodeObjectInfo | undefined;
+      readonly internalIps?: readonly string[] | undefined;
+    }
   /** The addresses that the controller will allocate next, so that speakers can check that they are unused. */
   | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
   /** Whether markPodsNotReady is working, for which the death of any peer must be detected, not only of a holder. */
@@ -50,6 +55,7 @@ export interface NodeWatchOptions {
 
 interface CachedNode {
   readonly info: NodeObjectInfo;
+  readonly internalIps: readonly string[];
   readonly logLevel: string | undefined;
 }
 
@@ -162,7 +168,7 @@ export class NodeWatches {
 
   #reportNode(name: string): void {
     const node = this.#current.nodes.get(name);
-    this.#options.post({ type: "node", name, node: node?.info });
+    this.#options.post({ type: "node", name, node: node?.info, internalIps: node?.internalIps });
     this.#options.onLogLevel(name, node?.logLevel);
   }
 
@@ -194,7 +200,9 @@ function parseControllerLease(raw: Json): ControllerLease | undefined {
 
 function parseCachedNode(raw: Json): CachedNode | undefined {
   const node = parseNode(raw);
-  return node && { info: toNodeObjectInfo(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
+  if (node === undefined) return undefined;
+  const internalIps = node.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
+  return { info: toNodeObjectInfo(node), internalIps, logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
 }
 
 function stopInformers(scoped: ScopedInformers | undefined): void {

@@ -70,3 +70,16 @@ function attachTtlFilter(fd: number, ttlOffset: number): void {
   new DataView(buffer).setBigUint64(8, pointerTo(fprog) + BigInt(SOCK_FPROG_BYTES), true);
   setOption(fd, "SO_ATTACH_FILTER", [SOL_SOCKET, SO_ATTACH_FILTER], fprog);
 }
+
+/** The source address that the kernel would choose for a destination, or undefined without a route. Sends nothing. */
+export function kernelSourceAddress(destination: string, port: number): string | undefined {
+  const socket = createSocket(destination.includes(":") ? "udp6" : "udp4");
+  try {
+    socket.connectSync(port, destination);
+    return socket.address().address;
+  } catch {
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}

@@ -39,7 +39,10 @@ export interface BgpSpeakerOptions {
   /** The namespace of the password Secrets. */
   readonly namespace: string;
   readonly deps: InformerDeps;
-  readonly createEngine: (onChange: (sessions: readonly SessionStatus[]) => void) => BgpEngine;
+  readonly createEngine: (
+    onChange: (sessions: readonly SessionStatus[]) => void,
+    internalIps: () => readonly string[],
+  ) => BgpEngine;
   readonly readGateways: () => readonly string[];
   /** This node's Lease as last seen. */
   readonly readLease: () => SpeakerLease | undefined;
@@ -58,6 +61,7 @@ export class BgpSpeaker {
   readonly #pacerTimer: WakeTimer;
   #paced: ResetStep | undefined;
   #node: OwnNode;
+  #internalIps: readonly string[] = [];
   #cancelAgentTimer = (): void => {};
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
   #engine: BgpEngine | undefined;
@@ -167,6 +171,7 @@ export class BgpSpeaker {
       case "node":
         if (event.name !== this.#node.name) return false;
         this.#setNodeInfo(event.node);
+        this.#internalIps = event.internalIps ?? [];
         return true;
       case "synced":
         this.#isSynced = true;
@@ -209,12 +214,15 @@ export class BgpSpeaker {
     if (!this.#holdsLease) return;
     const isUnused = peers.length + this.#planner.addressCount === 0;
     if (this.#engine === undefined && (this.#passwords.isLoading || isUnused)) return;
-    this.#engine ??= this.#options.createEngine((sessions) => {
-      this.#sessions = sessions;
-      this.#announced.update(sessions, this.#applied?.plan.aggregates);
-      this.#publishReport();
-      this.#scheduleUpdate();
-    });
+    this.#engine ??= this.#options.createEngine(
+      (sessions) => {
+        this.#sessions = sessions;
+        this.#announced.update(sessions, this.#applied?.plan.aggregates);
+        this.#publishReport();
+        this.#scheduleUpdate();
+      },
+      () => this.#internalIps,
+    );
     const inputs = { peers, plan: this.#sessionPlan, sessions: this.#sessions, handedOver: this.#handedOver };
     const paced = this.#pacer.step(inputs, now);
     this.#paced = paced;

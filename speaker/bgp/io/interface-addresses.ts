@@ -1,30 +1,115 @@
-/** Reads the addresses of the node's interfaces. */
+/** Reads the node's addresses, and keeps track of those that a session uses. */
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { parseIp } from "../../../lib/address/ip.ts";
-import type { InterfaceAddress } from "../protocol/local-addresses.ts";
+import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
+import { parseGateways, readRoutes4, readRoutes6 } from "../../host/gateways.ts";
+import { kernelSourceAddress } from "../../sockets/udp.ts";
+import type { SessionConfig } from "../engine.ts";
+import {
+  type InterfaceAddress,
+  isLoopback,
+  type LocalAddresses,
+  type NodeAddresses,
+  replaceKernelSource,
+  selectLocalAddresses,
+  sourceInterfaceAddresses,
+} from "../protocol/local-addresses.ts";
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE. */
 const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20 | 0x40;
+const IFA_F_PERMANENT = 0x80;
+
+export interface SessionAddressOptions {
+  /** The node's name, from which a node without an IPv4 address derives its router ID. */
+  readonly node: string;
+  /** The Node's current addresses of type InternalIP. */
+  readonly internalIps?: () => readonly string[];
+}
+
+export interface SourceAddress {
+  /** Undefined leaves the choice to the kernel. */
+  readonly bindTo: string | undefined;
+  /** The address that the router will see; "" if that is unknown. */
+  readonly expected: string;
+}
+
+export class SessionAddresses {
+  readonly #options: SessionAddressOptions;
+  readonly #onReadError: (error: unknown) => void;
+  #addresses: readonly InterfaceAddress[] = [];
+  #selected: readonly Ip[] = [];
+  #inUse: readonly Ip[] = [];
+
+  /** @param onReadError Called if the node's addresses cannot be read. The previous ones then apply. */
+  constructor(options: SessionAddressOptions, onReadError: (error: unknown) => void) {
+    this.#options = options;
+    this.#onReadError = onReadError;
+  }
+
+  /** For a new connection. Undefined if the source interface has no suitable address. */
+  selectSource(config: SessionConfig): SourceAddress | undefined {
+    const node = this.#read(config);
+    if (config.sourceInterface !== undefined) {
+      const [best] = sourceInterfaceAddresses(config, node).map(formatIp);
+      return best === undefined ? undefined : { bindTo: best, expected: best };
+    }
+    const kernelSource = kernelSourceAddress(config.address, config.port) ?? "";
+    const better = replaceKernelSource(config, kernelSource, node);
+    return { bindTo: better && formatIp(better), expected: better ? formatIp(better) : kernelSource };
+  }
+
+  /** For an open connection. Undefined if its address is no longer on the source interface. */
+  selectLocal(config: SessionConfig, socketAddress: string): LocalAddresses | undefined {
+    const node = this.#read(config);
+    const isOnInterface = () => sourceInterfaceAddresses(config, node).map(formatIp).includes(socketAddress);
+    if (config.sourceInterface !== undefined && !isOnInterface()) return undefined;
+    const local = selectLocalAddresses(config, socketAddress, node);
+    this.#selected = Object.values(local.nextHops).flat();
+    return local;
+  }
+
+  /** Call it while the session is established, so that later selections keep the addresses that the router accepted. */
+  keepSelection(): void {
+    this.#inUse = this.#selected;
+  }
+
+  #read({ address }: SessionConfig): NodeAddresses {
+    try {
+      this.#addresses = readInterfaceAddresses();
+    } catch (error) {
+      this.#onReadError(error);
+    }
+    return {
+      node: this.#options.node,
+      addresses: this.#addresses,
+      internalIps: (this.#options.internalIps?.() ?? []).map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : [])),
+      inUse: this.#inUse,
+      defaultInterfaces: isLoopback(address) ? [...parseGateways(readRoutes4(), readRoutes6()).keys()] : [],
+    };
+  }
+}
 
 /** In the kernel's order, which puts an interface's primary IPv4 address first. Throws if a system call fails. */
-export function readInterfaceAddresses(): readonly InterfaceAddress[] {
+function readInterfaceAddresses(): readonly InterfaceAddress[] {
   const addresses = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
     // An IPv4 address can have a label such as "lo:1".
     const [interfaceName = ""] = label.split(":");
-    return entries
-      .map(({ address }) => parseIp(address))
-      .flatMap((ip) => (ip.ok ? [{ interfaceName, ip: ip.value }] : []));
+    return entries.flatMap(({ address, cidr }) => {
+      const ip = parseIp(address);
+      return ip.ok ? [{ interfaceName, ip: ip.value, prefixLength: Number(cidr?.split("/")[1] ?? 0) }] : [];
+    });
   });
   // The file does not exist on a node without IPv6.
   const lines = addresses.some(({ ip }) => ip.family === 6)
-    ? readFileSync("/proc/net/if_inet6", "utf8").split("\n")
+    ? readFileSync("/proc/net/if_inet6", "utf8").trim().split("\n")
     : [];
-  const unstable = new Set(
+  const flagsByAddress = new Map(
     lines
       .map((line) => line.split(/\s+/))
-      .filter(([, , , , flags = "0"]) => (Number.parseInt(flags, 16) & UNSTABLE_FLAGS) !== 0)
-      .map(([hex]) => BigInt(`0x${hex}`)),
+      .map(([hex, , , , flags = "0"]) => [BigInt(`0x0${hex}`), Number.parseInt(flags, 16)]),
   );
-  return addresses.map((address) => ({ ...address, isStable: !unstable.has(address.ip.value) }));
+  return addresses.map((address) => {
+    const flags = (address.ip.family === 6 ? flagsByAddress.get(address.ip.value) : undefined) ?? IFA_F_PERMANENT;
+    return { ...address, isStable: (flags & UNSTABLE_FLAGS) === 0, isLeased: (flags & IFA_F_PERMANENT) === 0 };
+  });
 }

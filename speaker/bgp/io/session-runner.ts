@@ -1,18 +1,15 @@
 /** Runs one session's state machine with a real connection and timer, and reports its state in the log and in metrics. */
-import { formatIp } from "../../../lib/address/ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
-import { parseGateways, readRoutes4, readRoutes6 } from "../../host/gateways.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
-import { noSourceAddress, SOURCE_ADDRESS_REMOVED, socketSetupFailure } from "../protocol/failures.ts";
 import {
-  globalAddressesOf,
-  type InterfaceAddress,
-  isLoopback,
-  selectLocalAddresses,
-} from "../protocol/local-addresses.ts";
+  noSourceAddress,
+  SOURCE_ADDRESS_REMOVED,
+  socketSetupFailure,
+  withSourceAddress,
+} from "../protocol/failures.ts";
 import { encodeMessage, type Message } from "../protocol/messages.ts";
 import {
   type SessionEffect,
@@ -22,7 +19,7 @@ import {
   sessionStatus,
   stepSession,
 } from "../protocol/session.ts";
-import { readInterfaceAddresses } from "./interface-addresses.ts";
+import { SessionAddresses, type SessionAddressOptions } from "./interface-addresses.ts";
 import { announcedRoutes, messages, removeSessionMetrics, sessionDowns, sessionUp } from "./metrics.ts";
 import { TcpConnection } from "./tcp-connection.ts";
 
@@ -32,8 +29,7 @@ import { TcpConnection } from "./tcp-connection.ts";
  */
 const CONNECTION_THAT_STARTS_BFD = 3;
 
-export interface RunnerOptions {
-  readonly node: string;
+export interface RunnerOptions extends SessionAddressOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when `status` or `bfdSource` has changed. */
@@ -47,7 +43,8 @@ export class SessionRunner {
   // The tick waits for pending reads, so that a pause of this process is not mistaken for a silent router.
   readonly #timer = new WakeTimer(systemScheduler, () => setImmediate(() => this.#step({ type: "tick" })));
   #status: SessionStatus;
-  #addresses: readonly InterfaceAddress[] = [];
+  readonly #addresses: SessionAddresses;
+  #expectedSource = "";
   #connection: TcpConnection | undefined;
   #connectionCount = 0;
   #localAddress = "";
@@ -60,6 +57,9 @@ export class SessionRunner {
     this.#state = state;
     this.#options = options;
     this.#labels = { peer: state.config.peer, address: state.config.address };
+    this.#addresses = new SessionAddresses(options, (error) =>
+      options.log.warn({ ...this.#labels, error }, "Failed to read the node's addresses for BGP"),
+    );
     this.#status = sessionStatus(state);
     this.#setGauges();
   }
@@ -141,18 +141,18 @@ export class SessionRunner {
   }
 
   #connect(password: string | undefined, onConnect: () => void): void {
-    if (this.config.sourceInterface !== undefined) this.#readAddresses();
-    const sources = this.#sourceAddresses();
-    if (sources?.length === 0) {
+    const source = this.#addresses.selectSource(this.config);
+    if (source === undefined) {
       this.#step({ type: "failed", failure: noSourceAddress(this.config) });
       return;
     }
+    this.#expectedSource = source.expected;
     const onClose = (error: NodeJS.ErrnoException | undefined) => {
       this.#options.log.debug({ ...this.#labels, error }, "BGP connection failed or was closed");
       this.#step({ type: "closed", errorCode: error?.code });
     };
     try {
-      const options = { ...this.config, password, source: sources?.[0] };
+      const options = { ...this.config, password, source: source.bindTo };
       this.#connection = new TcpConnection(options, {
         onConnect,
         onData: (bytes) => this.#step({ type: "data", bytes }),
@@ -165,32 +165,11 @@ export class SessionRunner {
   }
 
   #updateLocalAddresses(): void {
-    const { config } = this;
-    this.#readAddresses();
     this.#localAddress = this.#connection?.localAddress || this.#localAddress;
-    if (this.#sourceAddresses()?.includes(this.#localAddress) === false) {
-      this.#step({ type: "failed", failure: SOURCE_ADDRESS_REMOVED });
-      return;
-    }
-    const defaultInterfaces = isLoopback(config.address) ? [...parseGateways(readRoutes4(), readRoutes6()).keys()] : [];
-    const node = { node: this.#options.node, addresses: this.#addresses, defaultInterfaces };
-    this.#step({ type: "addresses", local: selectLocalAddresses(config, this.#localAddress, node) });
-  }
-
-  #readAddresses(): void {
-    try {
-      this.#addresses = readInterfaceAddresses();
-    } catch (error) {
-      this.#options.log.warn({ ...this.#labels, error }, "Failed to read the node's addresses for BGP");
-    }
-  }
-
-  /** The source interface's addresses of the router's family, best first. Undefined without a source interface. */
-  #sourceAddresses(): readonly string[] | undefined {
-    const { address, sourceInterface } = this.config;
-    if (sourceInterface === undefined) return undefined;
-    const all = globalAddressesOf(sourceInterface, this.#addresses).map(formatIp);
-    return all.filter((source) => source.includes(":") === address.includes(":"));
+    const local = this.#addresses.selectLocal(this.config, this.#localAddress);
+    this.#step(
+      local === undefined ? { type: "failed", failure: SOURCE_ADDRESS_REMOVED } : { type: "addresses", local },
+    );
   }
 
   /** Also counts the messages as sent. */
@@ -201,8 +180,9 @@ export class SessionRunner {
 
   #updateStatus(): void {
     const before = this.#status;
-    const status = sessionStatus(this.#state);
+    const status = withSourceAddress(sessionStatus(this.#state), this.#expectedSource);
     const { isEstablished, reason, message } = status;
+    if (isEstablished) this.#addresses.keepSelection();
     const isSameState = reason === before.reason && message === before.message;
     if (isSameState && status.announced === before.announced && status.hasSentRoutes === before.hasSentRoutes) return;
     this.#status = status;

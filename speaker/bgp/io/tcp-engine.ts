@@ -9,11 +9,10 @@ import { systemRandom } from "../../../lib/runtime/random.ts";
 import { type BgpEngine, needsReset, type SessionConfig, type SessionStatus, sessionKey } from "../engine.ts";
 import { createSession, type StopCause } from "../protocol/session.ts";
 import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
+import type { SessionAddressOptions } from "./interface-addresses.ts";
 import { SessionRunner } from "./session-runner.ts";
 
-export interface BgpEngineOptions {
-  /** The node's name, from which a node without an IPv4 address derives its router ID. */
-  readonly node: string;
+export interface BgpEngineOptions extends SessionAddressOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /**
@@ -23,7 +22,8 @@ export interface BgpEngineOptions {
   readonly onChange: (sessions: readonly SessionStatus[]) => void;
 }
 
-export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions): BgpEngine {
+export function createBgpEngine(options: BgpEngineOptions): BgpEngine {
+  const { clock, log, onChange } = options;
   let runners = new Map<string, SessionRunner>();
   const closing = new Set<Promise<void>>();
   let pendingReport: NodeJS.Immediate | undefined;
@@ -48,7 +48,7 @@ export function createBgpEngine({ node, clock, log, onChange }: BgpEngineOptions
     const start = { now: clock.monotonicMs(), random: systemRandom, hasRestarted: isFirstConfiguration, isReopened };
     const state = createSession(config, start);
     scheduleReport();
-    return new SessionRunner(state, { node, clock, log, onChange: scheduleReport });
+    return new SessionRunner(state, { ...options, onChange: scheduleReport });
   };
 
   return {

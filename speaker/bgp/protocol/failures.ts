@@ -35,6 +35,12 @@ export const CLOSED_BY_ROUTER: Failure = {
   message: `the router closed the connection; ${CHECK_NEIGHBOUR}, and is not waiting after an earlier error`,
 };
 
+/** Adds the address by which the router must know the node, if the message suggests that it does not. */
+export function withSourceAddress<T extends { readonly message: string }>(status: T, source: string): T {
+  if (source === "" || !status.message.includes(CHECK_NEIGHBOUR)) return status;
+  return { ...status, message: `${status.message}; the node connects from ${source}` };
+}
+
 export const HOLD_TIMER_EXPIRED: Failure = {
   reason: "HoldTimerExpired",
   message: "the router sent no BGP message in time; check the router and the network path to it",

@@ -1,5 +1,6 @@
 /** Chooses a session's source address, next hops and router ID from the node's addresses. */
-import { checkUsable, type Family, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
+import { checkUsable, type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
+import { subnetContains } from "../../../lib/address/range.ts";
 import type { SessionConfig } from "../engine.ts";
 import { hashText } from "../hash.ts";
 
@@ -8,11 +9,18 @@ export interface InterfaceAddress {
   readonly ip: Ip;
   /** False for a temporary, deprecated or tentative IPv6 address. */
   readonly isStable: boolean;
+  readonly prefixLength: number;
+  /** True for an IPv6 address with a limited lifetime, as DHCPv6 and SLAAC assign them. */
+  readonly isLeased: boolean;
 }
 
 export interface NodeAddresses {
   readonly node: string;
   readonly addresses: readonly InterfaceAddress[];
+  /** The Node's addresses of type InternalIP. */
+  readonly internalIps: readonly Ip[];
+  /** The next hops that the session has used last. */
+  readonly inUse: readonly Ip[];
   /** The interfaces that have a default route. Needed only for a router on the node itself. */
   readonly defaultInterfaces: readonly string[];
 }
@@ -25,12 +33,52 @@ export interface LocalAddresses {
 
 export const isLoopback = (address: string): boolean => address === "::1" || address.startsWith("127.");
 
-/** Stable addresses come first. */
-export function globalAddressesOf(name: string | undefined, addresses: readonly InterfaceAddress[]): readonly Ip[] {
+/** kube-vip and keepalived add the addresses that they move between nodes as /32 and /128 by default. */
+function mayFloat({ ip, prefixLength, isLeased }: InterfaceAddress): boolean {
+  return prefixLength === (ip.family === 4 ? 32 : 128) && !isLeased;
+}
+
+/** An interface's global addresses, best first. Among equals, `kernelSource` and then the kernel's order decide. */
+function rankAddresses(
+  name: string | undefined,
+  config: SessionConfig,
+  { addresses, internalIps, inUse }: NodeAddresses,
+  kernelSource?: InterfaceAddress,
+): readonly InterfaceAddress[] {
+  const router = parseIp(config.address);
+  const score = (address: InterfaceAddress) =>
+    [
+      address.isStable,
+      !mayFloat(address),
+      router.ok && subnetContains(address.ip, address.prefixLength, router.value),
+      internalIps.some((ip) => sameIp(ip, address.ip)),
+      inUse.some((ip) => sameIp(ip, address.ip)),
+      address === kernelSource,
+    ].reduce((sum, isMet) => 2 * sum + Number(isMet), 0);
   return addresses
     .filter(({ interfaceName, ip }) => interfaceName === name && checkUsable(ip).ok)
-    .toSorted((left, right) => Number(right.isStable) - Number(left.isStable))
-    .map(({ ip }) => ip);
+    .toSorted((left, right) => score(right) - score(left));
+}
+
+/** The addresses of `config.sourceInterface` from which the session can connect, best first. */
+export function sourceInterfaceAddresses(config: SessionConfig, node: NodeAddresses): readonly Ip[] {
+  const family = config.address.includes(":") ? 6 : 4;
+  return rankAddresses(config.sourceInterface, config, node).flatMap(({ ip }) => (ip.family === family ? [ip] : []));
+}
+
+/**
+ * A better source address than the one that the kernel would choose, if its interface has one. In IPv6, the kernel
+ * prefers the newest address, which is often a floating one. The subnet stays, because the router may have no route to
+ * another one.
+ */
+export function replaceKernelSource(config: SessionConfig, source: string, node: NodeAddresses): Ip | undefined {
+  const chosen = node.addresses.find(({ ip }) => formatIp(ip) === source && checkUsable(ip).ok);
+  if (chosen === undefined) return undefined;
+  const best = rankAddresses(chosen.interfaceName, config, node, chosen).find(
+    ({ ip, prefixLength }) =>
+      ip.family === chosen.ip.family && (mayFloat(chosen) || subnetContains(ip, prefixLength, chosen.ip)),
+  );
+  return best === chosen ? undefined : best?.ip;
 }
 
 /**
@@ -41,8 +89,9 @@ export function globalAddressesOf(name: string | undefined, addresses: readonly 
 export function selectLocalAddresses(
   config: SessionConfig,
   socketAddress: string,
-  { node, addresses, defaultInterfaces }: NodeAddresses,
+  nodeAddresses: NodeAddresses,
 ): LocalAddresses {
+  const { node, addresses, defaultInterfaces } = nodeAddresses;
   const [text = "", zone] = socketAddress.split("%");
   const parsed = parseIp(text);
   const own = parsed.ok ? [parsed.value] : [];
@@ -52,7 +101,7 @@ export function selectLocalAddresses(
   const globals = [
     // Unlike other link-local addresses, that of an IPv4 session is a valid next hop. Tunnels often use them.
     ...own.filter((ip) => checkUsable(ip).ok || text.startsWith("169.254.")),
-    ...names.flatMap((one) => globalAddressesOf(one, addresses)),
+    ...names.flatMap((one) => rankAddresses(one, config, nodeAddresses).map(({ ip }) => ip)),
   ];
   const ipv4 = globals.find(({ family }) => family === 4);
   const ipv6 = globals.find(({ family }) => family === 6);

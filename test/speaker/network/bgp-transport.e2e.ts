@@ -17,7 +17,7 @@ import {
   VIP4,
   VIP6,
 } from "./bgp-peering.ts";
-import { NamespaceProcess, run } from "./namespaces.ts";
+import { NamespaceProcess, run, sleep } from "./namespaces.ts";
 
 jest.setTimeout(120_000);
 beforeAll(requireRoot);
@@ -173,4 +173,39 @@ test.concurrent.each([
   (await startEngine()).configure([sessionConfig(address, { asn })], [VIP4, VIP6]);
   await eventually(async () => expect(await showRoute()).toContain("next_hop: 192.0.2.1"), SLOW_MS);
   await eventually(async () => expect(await showRoute(VIP6)).toContain("next_hop: 2001:db8::1"));
+});
+
+test.concurrent.each([{}, { sourceInterface: "to_router" }])(
+  "avoids a floating source address, with %j",
+  async (spec) => {
+    const link = createLink();
+    // The kernel prefers this address, which has the longer prefix in common with the router's.
+    run(`ip -n ${link.node} addr add 2001:db8::8/128 dev to_router nodad`);
+    const config = routerConfig("bird", { ...EBGP, neighbours: ["2001:db8::1"] });
+    const { startEngine, expectRoutes } = await startRouter("bird", config, link);
+    (await startEngine()).configure([sessionConfig("2001:db8::9", spec)], [VIP4, VIP6]);
+    await expectRoutes(ROUTES);
+  },
+);
+
+test.concurrent("keeps a next hop while it exists, and then takes no floating address", async () => {
+  const link = createLink();
+  const { router, startEngine, expectRoutes } = await startRouter("bird", routerConfig("bird", EBGP), link);
+  (await startEngine()).configure([sessionConfig(ROUTER4)], [VIP4, VIP6]);
+  await expectRoutes(ROUTES);
+  for (const address of ["2001:db8::2/64", "2001:db8::8/128"])
+    run(`ip -n ${link.node} addr add ${address} dev to_router nodad`);
+  // The engine reads the addresses every 10 s.
+  await sleep(11_000);
+  expect(await router.routes()).toEqual(ROUTES);
+  run(`ip -n ${link.node} addr del 2001:db8::1/64 dev to_router`);
+  await eventually(async () => expect(await router.nextHops(VIP6)).toEqual(["2001:db8::2"]), SLOW_MS);
+});
+
+test.concurrent("names the source address that the router does not know", async () => {
+  const { startEngine } = await setUp("bird", { ...EBGP, neighbours: ["192.0.2.2"] });
+  const engine = await startEngine();
+  engine.configure([sessionConfig(ROUTER4)], [VIP4]);
+  const message = expect.stringMatching(/the node connects from 192\.0\.2\.1$/);
+  await eventually(() => expect(engine.sessions).toMatchObject([{ reason: "ClosedByRouter", message }]), SLOW_MS);
 });
