@@ -58,7 +58,8 @@ export const BFD_DOWN: Failure = {
 export function socketFailure({ port, password }: SessionConfig, errorCode: string | undefined): Failure {
   if (errorCode === undefined || errorCode === "ECONNRESET" || errorCode === "EPIPE") return CLOSED_BY_ROUTER;
   if (errorCode === "ECONNREFUSED") {
-    const remedy = "check that BGP is enabled on the router, and spec.port";
+    const remedy =
+      "check spec.port, and that BGP is enabled on the router and accepts connections, because Berth never listens for the router's";
     return { reason: "Refused", message: `the router refuses connections to TCP port ${port}; ${remedy}` };
   }
   const passwordCheck = password === undefined ? "requires no BGP password" : "has the same BGP password";
@@ -66,8 +67,12 @@ export function socketFailure({ port, password }: SessionConfig, errorCode: stri
   return { reason: "Unreachable", message: `the router does not respond on TCP port ${port}; ${remedy}` };
 }
 
-/** For example, the kernel lacks IPv6 or TCP MD5. */
+/** For example, the kernel lacks IPv6. */
 export function socketSetupFailure(cause: string): Failure {
+  if (cause.includes("TCP_MD5SIG): ENOPROTOOPT")) {
+    const remedy = "use a kernel with CONFIG_TCP_MD5SIG, or remove spec.passwordSecret and the router's password";
+    return { reason: "Unreachable", message: `the node's kernel has no TCP MD5, which a password needs; ${remedy}` };
+  }
   return { reason: "Unreachable", message: `the node cannot create the socket: ${cause}` };
 }
 
@@ -115,7 +120,7 @@ export function notificationFailure({ localAsn }: SessionConfig, received: Notif
   return { reason: "Notification", message: `the router ended the session: ${cause}; ${REMEDIES[key] ?? SEE_LOG}` };
 }
 
-/** By code, or code and subcode (RFC 4271 section 4.5, RFC 4486, RFC 5492). */
+/** By code, or code and subcode (RFC 4271 section 4.5, RFC 4486, RFC 5492, RFC 9234). */
 const NAMES: Readonly<Record<string, string>> = {
   "1": "message header error",
   "2": "OPEN message error",
@@ -124,6 +129,7 @@ const NAMES: Readonly<Record<string, string>> = {
   "2/4": "unsupported optional parameter",
   "2/6": "unacceptable hold time",
   "2/7": "unsupported capability",
+  "2/11": "role mismatch",
   "3": "UPDATE message error",
   "3/8": "invalid next hop",
   "4": "hold timer expired",
@@ -142,7 +148,8 @@ const NAMES: Readonly<Record<string, string>> = {
 
 const REMEDIES: Readonly<Record<string, string>> = {
   "2/6": "raise spec.holdSeconds to the router's minimum",
-  "2/7": "enable IPv4 or IPv6 unicast for this node on the router",
+  "2/7": "enable IPv4 and IPv6 unicast for this node on the router, or turn off its strict capability check",
+  "2/11": "Berth sends no BGP role, so turn off the router's strict role check for this node",
   "4/0": "check the node's load and the network path, or raise spec.holdSeconds",
   "6/1": "raise the router's prefix limit for this node",
   "6/2": CHECK_NEIGHBOUR,

@@ -209,3 +209,11 @@ test.concurrent("names the source address that the router does not know", async 
   const message = expect.stringMatching(/the node connects from 192\.0\.2\.1$/);
   await eventually(() => expect(engine.sessions).toMatchObject([{ reason: "ClosedByRouter", message }]), SLOW_MS);
 });
+
+test.concurrent("explains a router's strict role check", async () => {
+  const { startEngine } = await setUp("frr", { ...EBGP, frr: ["local-role provider strict-mode"] });
+  const engine = await startEngine();
+  engine.configure([sessionConfig(ROUTER4)], [VIP4]);
+  const message = expect.stringMatching(/role mismatch .*turn off the router's strict role check/);
+  await eventually(() => expect(engine.sessions).toMatchObject([{ reason: "Notification", message }]), SLOW_MS);
+});
