@@ -58,7 +58,9 @@ spec:
             metadata: { type: object }
             spec:
               type: object
-              description: Defines the router, and which nodes open BGP sessions to it.
+              description: >-
+                Defines the router, and which nodes open BGP sessions to it. If an edit requires new sessions, the nodes
+                reset theirs one at a time.
               required: [asn]
               x-kubernetes-validations:
                 - rule: "!has(self.interface) || !has(self.addresses) || self.addresses.size() == 0"
@@ -213,7 +215,7 @@ spec:
                   type: integer
                   description: >-
                     Hold time that the nodes propose. A session uses the lower of this and the router's value. The
-                    router detects a dead node after this time.
+                    router detects a dead node after this time. A change applies to each session when it next connects.
                   format: int32
                   default: 9
                   minimum: 3
@@ -222,7 +224,7 @@ spec:
                   type: integer
                   description: >-
                     How long a router that supports graceful restart keeps a node's routes while its speaker restarts. 0
-                    disables graceful restart.
+                    disables graceful restart. A change applies to each session when it next connects.
                   format: int32
                   default: 15
                   minimum: 0
@@ -271,6 +273,21 @@ spec:
                         description: Hashes of the node selectors in the IPPools' bgp.routes that match the node.
                         x-kubernetes-list-type: atomic
                         items: { type: string, maxLength: 16 }
+                reset:
+                  type: object
+                  description: >-
+                    The node whose sessions are being reset or are reconnecting. Other nodes wait for it before they apply
+                    an edit or update their speaker.
+                  required: [node]
+                  properties:
+                    node:
+                      type: string
+                      description: Name of the node.
+                      maxLength: 253
+                    request:
+                      type: integer
+                      description: Number of the node's request to reset its sessions. Absent once it is reconnecting.
+                      format: int64
                 downSessions:
                   type: array
                   description: The first 32 sessions that are not established, sorted by node.

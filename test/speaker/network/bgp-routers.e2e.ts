@@ -28,7 +28,9 @@ withEachRouter("%s: routes follow the configuration, without a reset", async (ki
     { isEstablished: false, reason: "Connecting" },
   ]);
   await eventually(() =>
-    expect(first.sessions).toMatchObject([{ isEstablished: true, hasSentRoutes: true, message: "", announced: [VIP4, VIP6] }]),
+    expect(first.sessions).toMatchObject([
+      { isEstablished: true, hasSentRoutes: true, message: "", announced: [VIP4, VIP6] },
+    ]),
   );
 
   const many = manyAddresses(1_000);
