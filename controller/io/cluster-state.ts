@@ -245,7 +245,7 @@ export class ClusterState {
     const before = vipsWithoutPool(this.allocations);
     // Node agents probe free addresses by ARP. One unanswered probe proves that no host does proxy ARP for the pool.
     this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
-    const { reserved, unknownSubnets } = this.#reservedSource.read((ip) =>
+    const { reserved, unknownSubnets, nodeSubnets } = this.#reservedSource.read((ip) =>
       isProxyRuledOut(this.allocations, this.pools, ip),
     );
     const ranges = clusterRanges(this.#deps.serviceCidrs?.list() ?? [], this.#deps.nodes.list());
@@ -254,7 +254,7 @@ export class ClusterState {
       ...reserved,
       ...reservedExternalIps(this.#externalIps),
     ];
-    setPools(this.allocations, activePools(this.pools, all, unknownSubnets, ranges));
+    setPools(this.allocations, activePools(this.pools, all, unknownSubnets, { ...ranges, nodeSubnets }));
     const after = vipsWithoutPool(this.allocations);
     for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
     // Enqueue the VirtualIPs whose InPool condition may change: a pool edit removed or restored their address, or the

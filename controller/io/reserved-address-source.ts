@@ -5,6 +5,7 @@
  */
 
 import type { Ip } from "../../lib/address/ip.ts";
+import type { IpRange } from "../../lib/address/range.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -18,6 +19,7 @@ import {
   parseNodeNetworks,
   type ReservedAddress,
   type ReservedHistory,
+  reportedSubnets,
   reservedForeignAddresses,
   type UnknownSubnets,
   updateReservedHistory,
@@ -60,6 +62,7 @@ export class ReservedAddressSource {
   read(isProxyArpRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
     readonly unknownSubnets: UnknownSubnets | undefined;
+    readonly nodeSubnets: readonly IpRange[];
   } {
     const { nodes, leases, clock } = this.#caches;
     const nodeExists = (node: string) => nodes.get(node) !== undefined;
@@ -77,7 +80,7 @@ export class ReservedAddressSource {
     const awaited = awaitedNodes(allNodes, leases.list(), clock.wallMs());
     const unknownSubnets = findUnknownSubnets(awaited, networks);
     this.#unknownUntilMs = Math.min(...(unknownSubnets === undefined ? [] : awaited).map(({ untilMs }) => untilMs));
-    return { reserved: allReservedAddresses(this.#history), unknownSubnets };
+    return { reserved: allReservedAddresses(this.#history), unknownSubnets, nodeSubnets: reportedSubnets(networks) };
   }
 
   /**

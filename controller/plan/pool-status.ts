@@ -29,7 +29,7 @@ import { type Allocations, vipsOfPool, vipsOutsidePool } from "../allocation/all
 import { findPoolSpace } from "../allocation/allocator.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { size } from "../pools/interval-set.ts";
-import { isInformational, type PoolProblem } from "../pools/pool-config.ts";
+import { isInformational, isSuspicious, type PoolProblem } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, isInvalid, type PoolEntry } from "../pools/pools.ts";
 import { NODE_PORT_HINT, type ReservedAddress } from "../pools/reserved-addresses.ts";
 import { describeQuarantined } from "../rules/quarantine.ts";
@@ -110,7 +110,7 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
 }
 
 /**
- * The condition to emit as a warning event, if any. A suspicious spec or an overlap with pod CIDRs causes a warning
+ * The condition to emit as a warning event, if any. A suspicious spec or overlap causes a warning
  * even though the pool stays Ready.
  */
 function warningOf(
@@ -122,7 +122,7 @@ function warningOf(
   const active = findPoolSpace(allocations.allocator, pool.meta.name)?.pool;
   const warnings = [
     ...findSpecWarnings(pool),
-    ...(active?.problems ?? []).filter(({ reason }) => reason === "PodCIDROverlap"),
+    ...(active?.problems ?? []).filter(({ reason }) => isSuspicious(reason)),
   ];
   const message = joinWithLimit(
     warnings.map(({ message }) => message),

@@ -1,11 +1,19 @@
 /** The address ranges that Kubernetes uses for Services and pods, and what an overlap with a pool means. */
 import { parseIp } from "../../lib/address/ip.ts";
-import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
+import {
+  cidrRange,
+  formatRange,
+  type IpRange,
+  parseCidr,
+  rangeContains,
+  rangesOverlap,
+} from "../../lib/address/range.ts";
+import { announcementMode } from "../../lib/model/bgp/rules.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import type { ServiceCidr } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
-import { overlap } from "./interval-set.ts";
-import type { AddressSets, PoolProblem } from "./pool-config.ts";
+import { overlap, runs } from "./interval-set.ts";
+import type { AddressSets, PoolConfig, PoolProblem } from "./pool-config.ts";
 import type { ReservedAddress } from "./reserved-addresses.ts";
 
 export interface ClusterRange extends IpRange {
@@ -21,6 +29,8 @@ export interface ClusterRanges {
    * `spec.podCIDRs`, and the common pod range 192.168.0.0/16 contains most home networks.
    */
   readonly pods: readonly ClusterRange[];
+  /** The nodes' connected subnets, as far as the speakers have reported them. */
+  readonly nodeSubnets?: readonly IpRange[];
 }
 
 const MAX_RANGES_PER_MESSAGE = 3;
@@ -67,6 +77,23 @@ export function overlapProblems({ services, pods }: ClusterRanges): readonly Poo
     problems.push({ reason: "PodCIDROverlap", message });
   }
   return problems;
+}
+
+/** Hosts do not use the router for addresses in their own subnet, so they never see a BGP route to one. */
+export function nodeSubnetProblems(
+  { nodeSubnets = [] }: ClusterRanges,
+  config: PoolConfig,
+  owned: AddressSets,
+): readonly PoolProblem[] {
+  if (announcementMode(config) !== "bgp") return [];
+  // A host address, such as a /32, has no neighbours.
+  const subnets = nodeSubnets.filter(({ first, last }) => first < last);
+  const overlapping = ([4, 6] as const)
+    .flatMap((family) => runs(owned[family]).map((run) => ({ family, ...run })))
+    .filter((range) => subnets.some((subnet) => rangesOverlap(subnet, range)));
+  if (overlapping.length === 0) return [];
+  const message = `${joinWithLimit(overlapping.map(formatRange), MAX_RANGES_PER_MESSAGE)} overlaps a node's subnet. Hosts there use ARP or NDP instead of the router, and get no reply. Add l2: {} to the IPPool's spec, or use another subnet`;
+  return [{ reason: "NodeSubnetOverlap", message }];
 }
 
 function describeRanges(ranges: readonly ClusterRange[]): string {

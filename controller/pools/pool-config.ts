@@ -59,6 +59,8 @@ export type PoolProblemReason =
   | "Skipped"
   | "ServiceCIDROverlap"
   | "PodCIDROverlap"
+  /** A pool that only BGP announces lies in a node's subnet. */
+  | "NodeSubnetOverlap"
   /** A Service already has an address that is reserved for another use, such as a node's address. */
   | "ReservedAddressInUse"
   | "Deleting";
@@ -94,7 +96,12 @@ export function isFatal(reason: PoolProblemReason): boolean {
 
 /** Whether the problem is only worth knowing and leaves the pool Ready. */
 export function isInformational(reason: PoolProblemReason): boolean {
-  return reason === "Duplicate" || reason === "OverlapWon" || reason === "Skipped" || reason === "PodCIDROverlap";
+  return reason === "Duplicate" || reason === "OverlapWon" || reason === "Skipped" || isSuspicious(reason);
+}
+
+/** Whether the problem leaves the pool Ready, but deserves a warning event. */
+export function isSuspicious(reason: PoolProblemReason): boolean {
+  return reason === "PodCIDROverlap" || reason === "NodeSubnetOverlap";
 }
 
 export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {

@@ -9,7 +9,13 @@ import { type Family, formatIp, type Ip, sameIp } from "../../lib/address/ip.ts"
 import { formatRange, rangeContains } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import type { IPPool, IPPoolSpec } from "../../lib/model/ip-pool.ts";
-import { type ClusterRange, type ClusterRanges, overlapProblems, overlappingRanges } from "./cluster-ranges.ts";
+import {
+  type ClusterRange,
+  type ClusterRanges,
+  nodeSubnetProblems,
+  overlapProblems,
+  overlappingRanges,
+} from "./cluster-ranges.ts";
 import { addAll, contains, type IntervalSet, lowest, overlap, type Run, remove, runs, size } from "./interval-set.ts";
 import {
   type AddressSets,
@@ -131,7 +137,7 @@ export function activePools(
         .filter((cidr) => cidr.family === family)
         .reduce(remove, withoutReserved(owned[family], family, reserved));
     const allocatable = { 4: allocatableIn(4), 6: allocatableIn(6) };
-    const allProblems = [...problems, ...overlapProblems(overlaps)];
+    const allProblems = [...problems, ...overlapProblems(overlaps), ...nodeSubnetProblems(ranges, config, owned)];
     const overlapsWon: PoolProblem[] = [];
     active.push({
       pool: { ...config, allocatable, owned, reserved, serviceCidrs, deleting, problems: allProblems },

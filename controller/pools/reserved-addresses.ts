@@ -224,6 +224,14 @@ export function awaitedNodes(
     .filter(({ untilMs }) => untilMs > wallMs);
 }
 
+/** Without duplicates. */
+export function reportedSubnets(networks: readonly NodeNetworks[]): readonly IpRange[] {
+  return [...new Set(networks.flatMap(({ subnets }) => subnets))].flatMap((subnet) => {
+    const cidr = parseCidr(subnet);
+    return cidr.ok ? [cidrRange(cidr.value)] : [];
+  });
+}
+
 /** Returns undefined once at least one speaker, and that of each of `nodes`, has reported its subnets. */
 export function findUnknownSubnets(
   nodes: readonly { readonly name: string }[],
@@ -233,12 +241,8 @@ export function findUnknownSubnets(
   const reportingNodes = new Set(reports.map(({ node }) => node));
   const unreportedNodes = nodes.map(({ name }) => name).filter((name) => !reportingNodes.has(name));
   if (reports.length > 0 && unreportedNodes.length === 0) return undefined;
-  const knownSubnets = [...new Set(reports.flatMap(({ subnets }) => subnets))].flatMap((subnet) => {
-    const cidr = parseCidr(subnet);
-    return cidr.ok ? [cidrRange(cidr.value)] : [];
-  });
   return {
-    knownSubnets,
+    knownSubnets: reportedSubnets(reports),
     explanation:
       reports.length === 0
         ? "no speaker has reported its subnets yet"

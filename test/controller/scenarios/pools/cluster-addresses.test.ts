@@ -102,6 +102,22 @@ test("an overlap with a pod CIDR only warns", async () => {
   expect(warnings()).toEqual(["IPPool PodCIDROverlap"]);
 });
 
+test.each([
+  ["BGP alone", { bgp: {} }, "10.0.0.0/24", true],
+  ["BGP alone", { bgp: {} }, "fd00::/64", true],
+  ["BGP alone", { bgp: {} }, "10.0.0.200/32", false],
+  ["BGP alone", { bgp: {} }, "10.0.1.0/24", false],
+  ["both modes", { bgp: {}, l2: {} }, "10.0.0.0/24", false],
+  ["no peers", { bgp: { peers: [] } }, "10.0.0.0/24", false],
+])("a pool with %s (%j) and a node in %s: warns is %s", async (_, spec, subnet, warns) => {
+  scene.pool("routed", ["10.0.0.200-10.0.0.210", "fd00::200-fd00::210"], spec);
+  await scene.settle();
+  scene.speaker("n1", [subnet]);
+  await scene.settle();
+  expect(/^True Valid: .*overlaps a node's subnet/.test(scene.poolCondition("routed") ?? "")).toBe(warns);
+  expect(warnings()).toEqual(warns ? ["IPPool NodeSubnetOverlap"] : []);
+});
+
 describe("a gateway", () => {
   test("is not allocated, not even on request", async () => {
     scene.speaker("n1", ["10.0.0.0/24", "fd00::/64"], "", [], ["10.0.0.1", "fd00::1"]);
