@@ -96,7 +96,7 @@ export class App {
     });
     const isActive = () => this.#working && this.#leader.isLeading();
     const shared = { ...options, ...this.#watches, renewals: this.#controller.renewals };
-    this.#layer2 = new Layer2Reconciler({ ...shared, isActive });
+    this.#layer2 = new Layer2Reconciler({ ...shared, isActive, pools: () => this.#controller.pools });
     this.#markPods = new MarkPodsSetting({ ...shared, warn, tryConnect });
     this.#page = options.startPage?.({
       namespace: options.namespace,

@@ -24,6 +24,7 @@ import { plannedCreations, vipWrites } from "../plan/effects.ts";
 import type { Warning } from "../plan/events.ts";
 import { addressReminders, noSpeakerReminder, serviceReminders, vipReminders } from "../plan/ongoing-warnings.ts";
 import { isStatusRepair, planService } from "../plan/plan.ts";
+import type { Pools } from "../pools/pools.ts";
 import { PendingQueue } from "../queue/pending-queue.ts";
 import { PoolSettling } from "../queue/pool-settling.ts";
 import { type Reminder, Reminders } from "../queue/reminders.ts";
@@ -116,6 +117,10 @@ export class Controller {
       onStatusWritten: (service) => logStatusWrite(deps.log, service),
       onAddressReleased: (address) => this.#vipReconciler.reportRelease(address, "released"),
     };
+  }
+
+  get pools(): Pools {
+    return this.#cluster.pools;
   }
 
   /**

@@ -7,7 +7,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { speakerLeasePath } from "../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
-import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
@@ -17,6 +16,7 @@ import type { Random } from "../../lib/runtime/random.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { type GroupCandidate, planLayer2Group } from "../pools/layer2-group.ts";
+import type { Pools } from "../pools/pools.ts";
 import type { Cache } from "./watches.ts";
 import { ignoreNotFound } from "./writes.ts";
 
@@ -30,7 +30,7 @@ export interface Layer2ReconcilerDeps {
   readonly leases: Cache<LeaseSummary>;
   readonly renewals: LeaseTracker;
   readonly nodes: Cache<NodeAddressList>;
-  readonly pools: Cache<IPPool>;
+  pools(): Pools;
   /** This process is the leader, and its caches have synced. */
   isActive(): boolean;
 }
@@ -86,7 +86,9 @@ export class Layer2Reconciler {
     const { leases, pools } = this.#deps;
     const speakers = leases.list().map((lease) => this.#candidate(lease));
     this.#planned = new Map(speakers.map((speaker) => [speaker.node, speaker]));
-    this.#group = planLayer2Group(pools.list(), speakers);
+    // After an invalid edit, the addresses are still announced by the last valid spec.
+    const configs = [...pools().values()].flatMap(({ effectiveConfig }) => effectiveConfig ?? []);
+    this.#group = planLayer2Group(configs, speakers);
     for (const { node, mayLeave } of speakers) if (mayLeave === this.#group.has(node)) this.#loop.add(`node:${node}`);
   }
 
