@@ -58,29 +58,31 @@ export function renderAffected(texts: readonly string[], maxLines = MAX_AFFECTED
 
 /** The reason for the last move is only in the wide table, because "holder-unreachable" reads as a current fault. */
 function addressTable({ addresses, pendingServices }: Status, isWide: boolean, nowMs: number): readonly string[] {
-  const headers = ["ADDRESS", "SERVICE", "STATUS", "NODE", "INTERFACE", "SINCE"];
-  if (isWide) headers.push("LAST MOVE", "MAC", "POOL", "PORTS");
-  const rows = [
-    ...addresses.map((row) => [
-      ...[row.address, row.services, row.status, formatAnnouncers(row), row.interface],
-      ...[row.since && formatAge(row.since, nowMs), row.reason, row.mac, row.pool, row.ports],
-    ]),
-    ...pendingServices.map(({ service, status, ports }) => [
-      "<pending>",
-      service,
-      status,
-      "",
-      "",
-      "",
-      "",
-      "",
-      "",
-      ports,
-    ]),
+  const columns = ["ADDRESS", "SERVICE", "STATUS", "NODE", "INTERFACE", "SINCE"];
+  if (isWide) columns.push("LAST MOVE", "MAC", "POOL", "PORTS");
+  const rows: readonly Readonly<Record<string, string>>[] = [
+    ...addresses.map((row) => ({
+      ADDRESS: row.address,
+      SERVICE: row.services,
+      STATUS: row.status,
+      NODE: formatAnnouncers(row),
+      INTERFACE: row.interface,
+      SINCE: row.since && formatAge(row.since, nowMs),
+      "LAST MOVE": row.reason,
+      MAC: row.mac,
+      POOL: row.pool,
+      PORTS: row.ports,
+    })),
+    ...pendingServices.map((row) => ({
+      ADDRESS: "<pending>",
+      SERVICE: row.service,
+      STATUS: row.status,
+      PORTS: row.ports,
+    })),
   ];
   return formatTable(
-    headers,
-    rows.map((row) => row.slice(0, headers.length).map((cell) => cell || "<none>")),
+    columns,
+    rows.map((row) => columns.map((column) => row[column] || "<none>")),
   );
 }
 
