@@ -21,7 +21,7 @@ export interface ClusterCauses {
   /** By the name of a BGPPeer with a session that is down. */
   readonly downPeers: ReadonlyMap<string, string>;
   readonly connectedPeers: readonly string[];
-  readonly hasRunningSpeaker: boolean;
+  readonly nodesWithSpeaker: ReadonlySet<string>;
 }
 
 export interface Diagnosis {
@@ -50,8 +50,14 @@ export function diagnoseAddress(
   const problems = [...outsidePool, ...(layer2?.problems ?? []), ...(bgp?.problems ?? [])];
   if (!isInUse) return { status: vip.quarantine === undefined ? "Releasing" : "Quarantined", problems };
   if (mode === "external") return { status: "AllocateOnly", problems };
-  const isElecting = mode !== "bgp" && !vip.holder?.node;
-  return { status: layer2?.status ?? bgp?.status ?? (isElecting ? "NoHolder" : "Announced"), problems };
+  const status = layer2?.status ?? bgp?.status ?? (mode === "bgp" ? "Announced" : holderStatus(vip, causes));
+  return { status, problems };
+}
+
+/** A speaker that no longer renews its Lease may be dead, or may still announce without the API server. */
+function holderStatus({ holder }: VirtualIP, { nodesWithSpeaker }: ClusterCauses): string {
+  if (!holder?.node) return "NoHolder";
+  return nodesWithSpeaker.has(holder.node) ? "Announced" : "Unknown";
 }
 
 function diagnoseLayer2(vip: VirtualIP, { context }: ClusterView, causes: ClusterCauses): Diagnosis | undefined {
@@ -69,7 +75,8 @@ function diagnoseMissingRoute(vip: VirtualIP, causes: ClusterCauses): Diagnosis 
     status,
     problems: messages.map((message) => addressProblem(vip, message)),
   });
-  if (!causes.hasRunningSpeaker && causes.noSpeaker.length > 0) return diagnosis("NoSpeaker", causes.noSpeaker);
+  if (causes.nodesWithSpeaker.size === 0 && causes.noSpeaker.length > 0)
+    return diagnosis("NoSpeaker", causes.noSpeaker);
   const isSelected = (peer: string): boolean => vip.bgp !== undefined && selectsPeer(vip.bgp, peer);
   const down = [...causes.downPeers].flatMap(([peer, message]) => (isSelected(peer) ? message : []));
   if (down.length > 0 && !causes.connectedPeers.some(isSelected)) return diagnosis("NoSession", down);

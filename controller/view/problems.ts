@@ -24,11 +24,12 @@ export function serviceProblem(service: string, message: string): Problem {
 
 /** Takes the address out of the message, so that addresses with the same cause get equal messages. */
 export function addressProblem({ address, services }: VirtualIP, message: string): Problem {
-  const mention = new RegExp(`(?<= |^)${address.replaceAll(".", "\\.")}(?=[.:,]?( |$))`);
-  const general = (message.startsWith(`${address}: `) ? message.slice(address.length + 2) : message).replace(
-    mention,
-    (_address, _next, offset) => (offset === 0 ? "The address" : "the address"),
-  );
+  const prefix = `${address}: `;
+  // Only the first mention is replaced, because a later one may be part of a command.
+  const mention = new RegExp(`(?<= |^)${address.replaceAll(".", "\\.")}(?=[.:,]?(?: |$))`);
+  const general = message.startsWith(prefix)
+    ? message.slice(prefix.length)
+    : message.replace(mention, (_, offset) => (offset === 0 ? "The address" : "the address"));
   return { message: general, affected: [{ address, services: usedByText(services) }] };
 }
 

@@ -227,7 +227,7 @@ function findClusterCauses(
     pools: new Map(pools),
     downPeers: describeDownPeers(sessions),
     connectedPeers: [...new Set(sessions.flatMap(({ peer, isEstablished }) => (isEstablished ? peer : [])))],
-    hasRunningSpeaker: nodes.some(({ speaker }) => speaker === "runs"),
+    nodesWithSpeaker: new Set(nodes.flatMap(({ name, speaker }) => (speaker === "runs" ? name : []))),
   };
 }
 

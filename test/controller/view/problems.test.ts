@@ -81,6 +81,12 @@ describe("addresses with the same cause share a problem", () => {
     expect(outline(await statusOf({ ippools, virtualips }))).toEqual([[expected, ...AFFECTED]]);
   });
 
+  test("but a command keeps its address", async () => {
+    const conditions = [notAnnounced("NoCarrier", "10.0.0.10: run arping 10.0.0.10")];
+    const status = await statusOf({ virtualips: [vip("10.0.0.10", "web", { conditions })] });
+    expect(status.problems).toEqual(["10.0.0.10 (default/web): run arping 10.0.0.10"]);
+  });
+
   test("a missing BGPPeer", async () => {
     const virtualips = ADDRESSES.map((address) =>
       bgpVip(address, "web", {}, [notAnnounced("NoPeer", `No node announces ${address}: there is no BGPPeer`)]),
@@ -156,6 +162,11 @@ describe("the row of an address", () => {
     const { addresses, problems } = await statusOf({ virtualips: [object] });
     expect(addresses.map((row) => [row.status, formatAnnouncers(row)])).toEqual([[expected, nodes]]);
     expect(problems).toHaveLength(count);
+  });
+
+  test("does not claim that a holder without a running speaker announces it", async () => {
+    const { addresses } = await statusOf({ virtualips: [held()], leases: [speaker("n2"), controller()] });
+    expect(addresses).toMatchObject([{ node: "n1", status: "Unknown" }]);
   });
 
   test("keeps the holder and the last move in JSON, and shows the last move only with -o wide", async () => {
