@@ -34,6 +34,6 @@ export function addImportCommand(program: Command, openSession: OpenSession): vo
       const result = importFrom(product, sources);
       if (result.problems.length > 0) process.exitCode = EXIT_FAILED;
       process.stdout.write(result.yaml);
-      console.error(formatImportSummary(result));
+      console.error(formatImportSummary(result, process.stdout.isTTY));
     });
 }

@@ -15,7 +15,7 @@ import { importPeers, type PeerObject } from "./bgp/peers.ts";
 import { fitRoutes } from "./bgp/routes.ts";
 import { type FoundConfig, type FoundObject, findConfig, type ProductMatchers, type Source } from "./input/find.ts";
 import { addNote, addProblem, deduplicate, type Note, type Problem, type Report } from "./input/report.ts";
-import { type ClusterFacts, checkPools, readClusterFacts } from "./pools/checks.ts";
+import { type ClusterFacts, checkPools, noteForeignSubnets, readClusterFacts } from "./pools/checks.ts";
 import { readPlacement, restrictToNodes } from "./pools/placement.ts";
 import {
   buildPoolObject,
@@ -58,6 +58,8 @@ export interface ImportResult {
    * change the addresses of some Services.
    */
   readonly problems: readonly Problem[];
+  /** What the input files lack for a full check. That is normal for manifests, so it is not a note. */
+  readonly unchecked: readonly string[];
   /**
    * The whole result as one file for `kubectl apply`, with notes, problems and Service patch commands as comments. If
    * there are problems, the objects are commented out too, so that piping the output into kubectl is harmless.
@@ -134,7 +136,7 @@ const UNPOOLED_POOL_NAME = "kept-addresses";
 /** A pure function. Invalid input is reported in `problems` and never throws. */
 export function importFrom(product: Product, sources: readonly Source[]): ImportResult {
   const importer = IMPORTERS[product];
-  const { matchers, serviceRules, readPools, command } = importer;
+  const { matchers, serviceRules, readPools } = importer;
   const report: Report = { notes: [], problems: [] };
   const found = findConfig(sources, matchers, report);
   const services = parseUniqueServices(report, found.services);
@@ -157,18 +159,24 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const extraPools = createPoolsForUnpooled(report, plan.unpooledAddresses, pools, cluster).map(restrictToSpeakers);
   const findExtraOwner = checkPools(report, extraPools, cluster);
   noteNoAutoAssign(report, [...pools, ...extraPools]);
+  noteForeignSubnets(report, [...pools, ...extraPools], cluster);
   // A pool allows sharing across namespaces if one of its addresses is already shared that way.
   const sharedPools = new Set(plan.sharedAcrossNamespaces.map((ip) => findOwner(ip) ?? findExtraOwner(ip)));
   const objects = [...pools, ...extraPools].map((pool) => buildPoolObject(pool, sharedPools.has(pool)));
   if (objects.length + plan.patches.length + report.problems.length === 0)
     reportNoPools(report, sources, found, importer);
-  if (objects.length > 0 && services.every(({ ingress }) => ingress.length === 0))
-    noteServicesNotChecked(report, pools, command);
+  const hasAddresses = services.some(({ ingress }) => ingress.length > 0);
+  if (!hasAddresses) noteAnycastAddresses(report, pools);
+  const unchecked = [
+    ...(hasAddresses ? [] : ["the Services' current addresses"]),
+    ...(cluster.nodeAddresses.length > 0 ? [] : ["the nodes' subnets"]),
+  ];
   const [notes, problems] = [deduplicate(report.notes), deduplicate(report.problems)];
   return {
     objects: [...objects, ...peers.objects, ...plan.patches],
     notes,
     problems,
+    unchecked: sources.some((source) => "objects" in source) ? [] : unchecked,
     yaml: formatImportYaml(serviceRules.product, objects, peers, plan.patches, notes, problems),
   };
 }
@@ -195,10 +203,7 @@ function noteNoAutoAssign(report: Report, pools: readonly NamedPool[]): void {
 }
 
 /** Without the Services in the input, the import cannot check whether each one can keep its address. */
-function noteServicesNotChecked(report: Report, pools: readonly NamedPool[], command: string): void {
-  const remedy = `To check them, import the output of \`${command}\``;
-  const text = `Existing Service addresses were not checked, because the input contains no Service with an address. ${remedy}`;
-  addNote(report, "", text);
+function noteAnycastAddresses(report: Report, pools: readonly NamedPool[]): void {
   for (const { newName, ranges } of pools) {
     const anycastAddresses = ranges.flatMap(({ range }) => firstAnycastAddress(range) ?? []);
     if (anycastAddresses.length === 0) continue;

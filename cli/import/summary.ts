@@ -5,13 +5,20 @@ import { formatNote } from "./input/report.ts";
 
 const MAX_LINES_PER_KIND = 50;
 
-/** A failed import lists only its errors, because its warnings describe an incomplete result. */
-export function formatImportSummary({ objects, notes, problems }: ImportResult): string {
+/**
+ * A failed import lists only its errors, because its warnings describe an incomplete result.
+ * @param isOutputVisible the output went to a terminal, where its comments already show the warnings
+ */
+export function formatImportSummary(
+  { objects, notes, problems, unchecked }: ImportResult,
+  isOutputVisible = false,
+): string {
   const countKind = (kind: string) => objects.filter((object) => object.kind === kind).length;
   const [peerCount, patchCount] = [countKind("BGPPeer"), countKind("Service")];
   const converted =
     count(countKind("IPPool"), "pool") + (peerCount === 0 ? "" : ` and ${count(peerCount, "BGP peer")}`);
   const patches = `Before Berth's controller starts, run the ${count(patchCount, "kubectl patch command")} in the comments at the end of the output.`;
+  const warnings = notes.length === 0 ? "" : ` with ${count(notes.length, "warning")}`;
   const lines =
     problems.length > 0
       ? [
@@ -22,8 +29,11 @@ export function formatImportSummary({ objects, notes, problems }: ImportResult):
           `Import failed with ${count(problems.length, "error")}. The output contains only comments.`,
         ]
       : [
-          ...list("warning", notes.map(formatNote)),
-          `Converted ${converted} with ${count(notes.length, "warning")}. The cluster was not changed.`,
+          ...list("warning", isOutputVisible ? [] : notes.map(formatNote)),
+          `Converted ${converted}${warnings}. The cluster was not changed.`,
+          ...(unchecked.length === 0
+            ? []
+            : [`To also check ${unchecked.join(" and ")}, import from the cluster: name no files.`]),
           ...(patchCount === 0 ? [] : [patches]),
         ];
   return lines.map(escapeControlCharacters).join("\n");

@@ -4,7 +4,6 @@
  */
 import type { L2Rules, LabelSelector, PreferredNodes } from "../../../lib/model/selector.ts";
 import { addNote, type Report } from "../input/report.ts";
-import { isBgpOnly, type PoolDraft } from "./pools.ts";
 import { formatSelector, matchesEverything, mergeSelectors } from "./selectors.ts";
 
 export interface Advertisement {
@@ -73,18 +72,4 @@ function hasPerNodeInterfaces(advertisements: readonly Advertisement[]): boolean
 
 function formatInterfacesAndNodes({ interfaces, nodes }: Advertisement): string {
   return `${interfaces.join(", ") || "every interface"} on ${nodes.map(formatSelector).join(" or ") || "every node"}`;
-}
-
-/**
- * Adds a note that a pool outside the nodes' subnets must name an interface. The input does not include those subnets,
- * so the note is added whenever a pool names no interface. Returns the pools unchanged.
- */
-export function noteSubnetRequirement(
-  report: Report,
-  product: string,
-  pools: readonly PoolDraft[],
-): readonly PoolDraft[] {
-  const text = `A pool outside the nodes' subnets needs spec.l2.interfaces, such as [eth0]. Unlike ${product}, Berth does not announce it otherwise. To find such pools after installing Berth, run: kubectl berth doctor`;
-  if (pools.some((pool) => !isBgpOnly(pool) && (pool.l2?.interfaces.length ?? 0) === 0)) addNote(report, "", text);
-  return pools;
 }

@@ -9,12 +9,14 @@ import {
   reservedExternalIps,
 } from "../../../controller/pools/reserved-addresses.ts";
 import type { Family, Ip } from "../../../lib/address/ip.ts";
+import { cidrRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { parseServiceCidr, type Service, serviceKey } from "../../../lib/model/service.ts";
+import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { FoundObject } from "../input/find.ts";
 import { addNote, addProblem, type Report } from "../input/report.ts";
-import { buildPoolObject, type NamedPool } from "./pools.ts";
+import { buildPoolObject, isBgpOnly, type NamedPool } from "./pools.ts";
 
 /** What the input says about the rest of the cluster. */
 export interface ClusterFacts {
@@ -25,6 +27,10 @@ export interface ClusterFacts {
 
 /** Returns the pool that owns the address in Berth. Where pools overlap, only one does. */
 export type FindOwner = (ip: Ip) => NamedPool | undefined;
+
+/** A Node does not state the length of its subnets, so the usual ones are assumed. */
+const USUAL_PREFIX_LENGTH = { 4: 24, 6: 64 } as const;
+const MAX_RANGES_PER_MESSAGE = 5;
 
 export function readClusterFacts(clusterObjects: readonly FoundObject[], services: readonly Service[]): ClusterFacts {
   const ofKind = (kind: string) => clusterObjects.filter(({ raw }) => raw["kind"] === kind);
@@ -59,6 +65,26 @@ export function checkPools(report: Report, pools: readonly NamedPool[], cluster:
   }
   const indexes = { 4: indexOwners(active, 4), 6: indexOwners(active, 6) };
   return ({ family, value }) => byName.get(indexes[family](value) ?? "");
+}
+
+/** Notes the layer 2 pools that name no interface and seem to lie outside the subnets of the Nodes in the input. */
+export function noteForeignSubnets(report: Report, pools: readonly NamedPool[], { nodeAddresses }: ClusterFacts): void {
+  if (nodeAddresses.length === 0) return;
+  const perNode = nodeAddresses.map(({ ip }) =>
+    cidrRange({ address: ip, prefixLength: USUAL_PREFIX_LENGTH[ip.family] }),
+  );
+  const subnets = [...new Map(perNode.map((subnet) => [subnet.last, subnet])).values()];
+  for (const pool of pools) {
+    if (isBgpOnly(pool) || (pool.l2?.interfaces.length ?? 0) > 0) continue;
+    const foreign = pool.ranges.filter(({ range }) => !subnets.some((subnet) => rangesOverlap(subnet, range)));
+    if (foreign.length === 0) continue;
+    const ranges = joinWithLimit(
+      foreign.map(({ text }) => text),
+      MAX_RANGES_PER_MESSAGE,
+    );
+    const text = `No Node has an address near ${ranges}. Outside the nodes' subnets, Berth announces addresses only if you set spec.l2.interfaces, such as [eth0]`;
+    addNote(report, `IPPool ${pool.newName}`, text);
+  }
 }
 
 function describeProblem({ access, reserved }: ActivePool, { reason, message }: PoolProblem): string | undefined {

@@ -10,7 +10,7 @@ import { noteUnknownFields, readBoolean, readList, readName, readString } from "
 import { type FoundConfig, type FoundObject, noteUnknownKinds, type ProductMatchers } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
 import { readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
-import { type Advertisement, mergeAdvertisements, noteSubnetRequirement } from "../pools/advertisements.ts";
+import { type Advertisement, mergeAdvertisements } from "../pools/advertisements.ts";
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import { formatSelector, fromExpressions, readSelector, toExpressions } from "../pools/selectors.ts";
 import type { ServiceRules } from "../services/migration.ts";
@@ -75,10 +75,7 @@ export function readCiliumPools(report: Report, { objects, settings }: FoundConf
   );
   noteDefaultIpam(report, settings);
   const policies = ofKind(POLICY_KIND).flatMap((object) => readPolicy(report, object) ?? []);
-  const drafts = readValidItems(report, ofKind(POOL_KIND), (object) =>
-    readPool(report, object, policies, bgp.length > 0),
-  );
-  return noteSubnetRequirement(report, "Cilium", drafts);
+  return readValidItems(report, ofKind(POOL_KIND), (object) => readPool(report, object, policies, bgp.length > 0));
 }
 
 function noteDefaultIpam(report: Report, settings: readonly FoundObject[]): void {

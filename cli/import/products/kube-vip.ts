@@ -14,7 +14,6 @@ import { readBoolean, readList, readString, readStringMap } from "../input/field
 import { type FoundConfig, type FoundObject, findSpeakerContainer, type ProductMatchers } from "../input/find.ts";
 import { addNote, childLocation, type Report } from "../input/report.ts";
 import { readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
-import { noteSubnetRequirement } from "../pools/advertisements.ts";
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import type { ServiceRequests, ServiceRules } from "../services/migration.ts";
 import type { RecordedUse } from "../services/recorded-use.ts";
@@ -84,7 +83,7 @@ export function readKubeVipPools(report: Report, found: FoundConfig): readonly P
       l2: draft.l2 ?? defaultL2,
     }));
   if (usesBgp) for (const { name } of drafts) noteBgpPool(report, `IPPool ${name}`, "kube-vip");
-  return noteSubnetRequirement(report, "kube-vip", drafts);
+  return drafts;
 }
 
 /** Leaves out the instances that only serve the control plane. */

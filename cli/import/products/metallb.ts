@@ -30,7 +30,7 @@ import {
 } from "../input/find.ts";
 import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
-import { mergeAdvertisements, noteSubnetRequirement } from "../pools/advertisements.ts";
+import { mergeAdvertisements } from "../pools/advertisements.ts";
 import { speakersOrHelmValues } from "../pools/placement.ts";
 import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import { formatSelector, mergeSelectors, readSelectors } from "../pools/selectors.ts";
@@ -109,16 +109,11 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   ]);
   const drafts = readValidItems(report, pools, (object) => readPool(report, object, advertisements));
   const configMaps = found.settings.filter(({ raw }) => "address-pools" in raw);
-  if (pools.length === 0)
-    return noteSubnetRequirement(
-      report,
-      "MetalLB",
-      configMaps.flatMap((object) => readSettings(report, object)),
-    );
+  if (pools.length === 0) return configMaps.flatMap((object) => readSettings(report, object));
   const ignoredNote = "address-pools was not imported: MetalLB ignores it when IPAddressPools exist";
   for (const { at } of configMaps) addNote(report, at.object || at.file, ignoredNote);
   // Priorities are shifted so that none is below 1, the minimum for an IPPool.
-  return noteSubnetRequirement(report, "MetalLB", shiftPrioritiesAboveZero(drafts));
+  return shiftPrioritiesAboveZero(drafts);
 }
 
 export function readMetallbPeers(report: Report, found: FoundConfig): readonly PeerDraft[] {

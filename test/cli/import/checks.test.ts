@@ -1,6 +1,7 @@
 /** Tests how the import checks its result against the controller's rules and the rest of the cluster. */
 import { describe, expect, test } from "@jest/globals";
 import { importFrom } from "../../../cli/import/import.ts";
+import { formatImportSummary } from "../../../cli/import/summary.ts";
 import { daemonSet, node, object, service } from "./objects.ts";
 import { runImport } from "./run-import.ts";
 
@@ -45,6 +46,43 @@ describe("the controller's pool checks", () => {
     expect(importFrom("metallb", [{ name: "a.yaml", content }]).problems).toMatchObject([
       { text: containing("Berth would reject IPPool lab: spec.avoidBuggyIPs") },
     ]);
+  });
+});
+
+describe("a plain pool", () => {
+  const advertisement = (spec: object = {}) => object("metallb.io/v1beta1", "L2Advertisement", "all", spec);
+  const importFiles = (...contents: string[]) =>
+    importFrom(
+      "metallb",
+      contents.map((content) => ({ name: "a.yaml", content })),
+    );
+
+  test("has no warning, and the summary says what the files do not show", () => {
+    const result = importFiles(pool(), advertisement());
+    expect(result.yaml.match(/^#.*/gm)).toEqual(["# Berth IPPools imported from MetalLB."]);
+    expect(formatImportSummary(result).split("\n")).toEqual([
+      "Converted 1 pool. The cluster was not changed.",
+      containing("To also check the Services' current addresses and the nodes' subnets"),
+    ]);
+  });
+
+  test("has a summary of one line with its Nodes and Services", () => {
+    const result = importFiles(pool(), advertisement(), node("n1", "10.0.0.2"), service("web", {}, "10.0.0.10"));
+    expect(formatImportSummary(result)).toBe("Converted 1 pool. The cluster was not changed.");
+  });
+
+  test("gets a warning for the ranges that are far from every Node, unless it names an interface", () => {
+    const rest = [pool({ addresses: ["10.0.0.16/28", "10.5.0.16/28", "fd00::10/124"] }), node("n1", "10.0.0.2")];
+    expect(runImport("metallb", advertisement(), ...rest).notes).toEqual([
+      expect.stringMatching(/^IPPool lab: No Node has an address near 10.5.0.16.28, fd00::10.124\. .*l2.interfaces/),
+    ]);
+    expect(runImport("metallb", advertisement({ interfaces: ["eth0"] }), ...rest).notes).toEqual([]);
+  });
+
+  test("has its warnings in the summary only if the output is not on the terminal", () => {
+    const result = importFiles(pool());
+    expect(formatImportSummary(result, false)).toMatch(/^warning: No L2Advertisement/);
+    expect(formatImportSummary(result, true)).toMatch(/^Converted 1 pool with 1 warning\./);
   });
 });
 

@@ -21,7 +21,9 @@ longTest(
     expect(code).toBe(0);
     expect(loadAll(out).filter(Boolean)).toMatchObject([{ metadata: { name: "a" } }, { metadata: { name: "b" } }]);
     expect(error).toContain('warning: IPPool a: Renamed from "A"');
-    expect(error).toMatch(/Converted 2 pools with \d warnings\..*\n.*run the 1 kubectl patch command in the comments/);
+    expect(error).toMatch(
+      /Converted 2 pools with 2 warnings\..*\n.*nodes. subnets.*\n.*run the 1 kubectl patch command in the comments/,
+    );
   },
   60_000,
 );

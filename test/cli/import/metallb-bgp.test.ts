@@ -168,7 +168,7 @@ describe("BGPAdvertisement", () => {
     const plain = advertisement({ aggregationLength: 32, aggregationLengthV6: 128, localPref: 0 });
     const bgpOnly = run(POOL, plain, advertisement({}, "again"));
     expect(bgpOnly.pools).toEqual({ a: { addresses: ["10.0.0.0/28"], bgp: {} } });
-    expect(bgpOnly.notes).toEqual([containing("no BGPPeer was imported"), containing("Existing Service addresses")]);
+    expect(bgpOnly.notes).toEqual([containing("no BGPPeer was imported")]);
     const both = run(POOL, plain, object("L2Advertisement", "l2", {}));
     expect(both.pools).toEqual({ a: { addresses: ["10.0.0.0/28"], l2: {}, bgp: {} } });
   });

@@ -313,11 +313,3 @@ test.each([
     expect.stringMatching(/^MetalLB handles only loadBalancerClass "example\.org\/lb"\. .*BERTH_CLASS_LESS=false$/),
   );
 });
-
-test.each([
-  ["no interface is named", joinDocuments(pool("a"), advertisement()), true],
-  ["the old ConfigMap", "address-pools: [{ name: a, addresses: [10.0.0.0/28] }]", true],
-  ["every pool names an interface", joinDocuments(pool("a"), advertisement({ interfaces: ["eth0"] })), false],
-])("explains what a pool outside the nodes' subnets needs only where relevant: %s", (_, content, isSaid) => {
-  expect(runImport("metallb", content).notes.join().includes("subnets needs spec.l2.interfaces")).toBe(isSaid);
-});
