@@ -10,6 +10,7 @@ import type { ReservedAddress } from "../../controller/pools/reserved-addresses.
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import { shellQuote } from "../output/text.ts";
 import type { PeerDraft } from "./bgp/peer-fields.ts";
 import { importPeers, type PeerObject } from "./bgp/peers.ts";
 import { fitRoutes } from "./bgp/routes.ts";
@@ -138,7 +139,7 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const importer = IMPORTERS[product];
   const { matchers, serviceRules, readPools } = importer;
   const report: Report = { notes: [], problems: [] };
-  const found = findConfig(sources, matchers, report);
+  const found = findConfig(product, sources, matchers, report);
   const services = parseUniqueServices(report, found.services);
   const cluster = readClusterFacts(found.clusterObjects, services);
   const speakerNodes = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
@@ -191,7 +192,9 @@ function reportNoPools(
   const at = { file: joinWithLimit(names, MAX_ITEMS_PER_MESSAGE) || "the input", document: 1, object: "", path: "" };
   const kinds = joinWithLimit([...found.kinds], MAX_ITEMS_PER_MESSAGE);
   const contents = kinds === "" ? "" : ` (the input contains ${kinds})`;
-  const reason = `no ${importer.serviceRules.product} pools found${contents}. Import the output of \`${importer.command}\``;
+  const directory = sources.find((source) => "resources" in source)?.directory;
+  const rendered = directory === undefined ? "" : `\`kubectl kustomize ${shellQuote(directory)}\`, or of `;
+  const reason = `no ${importer.serviceRules.product} pools found${contents}. Import the output of ${rendered}\`${importer.command}\``;
   addProblem(report, at, "", reason);
 }
 

@@ -1,7 +1,7 @@
 /** Reads the configuration of another load balancer (a "product") from files, standard input or the cluster. */
 import { createReadStream } from "node:fs";
-import { readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { readdir, realpath, stat } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -9,7 +9,15 @@ import { asText, fields, type JsonObject, parseMeta } from "../../lib/model/deco
 import { SERVICE_CIDR_API } from "../../lib/model/service.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Product } from "../import/import.ts";
-import { findSpeakerContainer, type Source, type SourceList } from "../import/input/find.ts";
+import { decodeText } from "../import/input/encoding.ts";
+import {
+  findSpeakerContainer,
+  type Source,
+  type SourceFile,
+  type SourceKustomization,
+  type SourceList,
+} from "../import/input/find.ts";
+import { KUSTOMIZATION_NAME, MANIFEST_NAME, parseKustomization } from "../import/input/kustomize.ts";
 import { MAX_INPUT_BYTES, TOO_LARGE } from "../import/input/limits.ts";
 import { metallbMatchers } from "../import/products/metallb.ts";
 import { listItems } from "./cluster.ts";
@@ -72,48 +80,154 @@ const CONTEXT_RESOURCES: readonly Resource[] = [
 
 export const PRODUCTS = Object.keys(CONFIG_RESOURCES) as readonly Product[];
 
-/** The files that kubectl reads from a directory. */
-const MANIFEST_NAME = /\.(ya?ml|json)$/;
 const CHUNK_BYTES = 1024 * 1024;
+const NOT_LOCAL =
+  "is not a local file or a Kustomize directory, and was not read. If it has pools or peers, import the output of `kubectl kustomize`";
+
+/** A file or a skipped subdirectory. `key` is its real path, which identifies it. */
+interface Entry {
+  readonly path: string;
+  readonly key: string;
+  readonly origin: "argument" | "directory" | "skipped";
+}
+
+interface Reader {
+  totalBytes: number;
+  /** What Kustomizations have loaded, by real path. Undefined while it is loading. */
+  readonly loaded: Map<string, Source | undefined>;
+  /** The real paths of the files that Kustomizations name. */
+  readonly listed: Set<string>;
+}
 
 /**
- * Reads files, the manifests in directories, and standard input for `-`. Throws "bad-flag" if one cannot be read, and
- * as soon as they exceed MAX_INPUT_BYTES together.
+ * Reads files, the manifests in directories, the local files that Kustomizations list, and standard input for `-`.
+ * Throws "bad-flag" if one cannot be read, and as soon as they exceed MAX_INPUT_BYTES together.
  */
 export async function readFiles(paths: readonly string[], isRecursive = false): Promise<readonly Source[]> {
+  const entries = await listEntries(paths, isRecursive);
+  if (entries.every(({ origin }) => origin === "skipped")) {
+    const remedy = isRecursive ? "" : ". To read subdirectories, add -R";
+    throw new BerthError("bad-flag", `no .yaml, .yml or .json files in ${paths.join(", ")}${remedy}`);
+  }
+  const reader: Reader = { totalBytes: 0, loaded: new Map(), listed: new Set() };
+  const kustomizations = new Map<string, string>();
+  for (const { path, key, origin } of entries) {
+    if (origin === "skipped" || !KUSTOMIZATION_NAME.test(basename(path))) continue;
+    if ("resources" in (await loadOnce(reader, path, key))) kustomizations.set(dirname(resolve(path)), path);
+  }
   const sources: Source[] = [];
-  let totalBytes = 0;
-  const readFile = async (path: string, isFromDirectory: boolean): Promise<void> => {
-    const name = path === "-" ? "standard input" : path;
-    const chunks: Buffer[] = [];
-    await namingPath(name, async () => {
-      for await (const chunk of path === "-" ? process.stdin : createReadStream(path, { highWaterMark: CHUNK_BYTES })) {
-        totalBytes += chunk.length;
-        if (totalBytes > MAX_INPUT_BYTES) throw new BerthError("bad-flag", TOO_LARGE);
-        chunks.push(chunk);
-      }
-    });
-    sources.push({ name, content: Buffer.concat(chunks), isFromDirectory });
+  for (const { path, key, origin } of entries) {
+    if (origin === "skipped") {
+      if (!reader.listed.values().some((listed) => listed.startsWith(key + sep)))
+        sources.push({ name: path, warning: "Skipped. To read subdirectories, add -R" });
+    } else if (!reader.listed.has(key)) {
+      const unlistedIn = path === "-" ? undefined : findAbove(kustomizations, resolve(path));
+      sources.push(
+        reader.loaded.get(key) ?? {
+          ...(await readFile(reader, path)),
+          isFromDirectory: origin === "directory",
+          unlistedIn,
+        },
+      );
+    }
+  }
+  return sources;
+}
+
+/** Returns each entry once. A file that is both named and in a named directory counts as named. */
+async function listEntries(paths: readonly string[], isRecursive: boolean): Promise<readonly Entry[]> {
+  const entries = new Map<string, Entry>();
+  const add = async (path: string, origin: Entry["origin"]): Promise<void> => {
+    // A pipe has no real path, and reading reports any other failure.
+    const key = path === "-" ? path : await realpath(path).catch(() => path);
+    if (origin === "argument" || !entries.has(key)) entries.set(key, { path, key, origin });
   };
   // Like kubectl, this does not follow symbolic links to subdirectories, so the recursion ends.
-  const readDirectory = async (directory: string): Promise<void> => {
-    const entries = await namingPath(directory, () => readdir(directory, { withFileTypes: true }));
-    for (const entry of entries.toSorted((left, right) => (left.name < right.name ? -1 : 1))) {
-      const path = join(directory, entry.name);
-      if (!entry.isDirectory()) {
-        if (MANIFEST_NAME.test(entry.name)) await readFile(path, true);
-      } else if (isRecursive) await readDirectory(path);
-      else if (!entry.name.startsWith("."))
-        sources.push({ name: path, warning: "Skipped. To read subdirectories, add -R" });
+  const addDirectory = async (directory: string): Promise<void> => {
+    const children = await namingPath(directory, () => readdir(directory, { withFileTypes: true }));
+    for (const child of children.toSorted((left, right) => (left.name < right.name ? -1 : 1))) {
+      const path = join(directory, child.name);
+      if (!child.isDirectory()) {
+        if (MANIFEST_NAME.test(child.name) || KUSTOMIZATION_NAME.test(child.name)) await add(path, "directory");
+      } else if (isRecursive) await addDirectory(path);
+      else if (!child.name.startsWith(".")) await add(path, "skipped");
     }
   };
   for (const path of paths) {
     const isDirectory = path !== "-" && (await namingPath(path, () => stat(path))).isDirectory();
-    await (isDirectory ? readDirectory(path) : readFile(path, false));
+    await (isDirectory ? addDirectory(path) : add(path, "argument"));
   }
-  if (sources.some((source) => "content" in source)) return sources;
-  const remedy = isRecursive ? "" : ". To read subdirectories, add -R";
-  throw new BerthError("bad-flag", `no .yaml, .yml or .json files in ${paths.join(", ")}${remedy}`);
+  return [...entries.values()];
+}
+
+/** Returns the value for the nearest directory that contains `path`. */
+function findAbove(byDirectory: ReadonlyMap<string, string>, path: string): string | undefined {
+  const parent = dirname(path);
+  return parent === path ? undefined : (byDirectory.get(parent) ?? findAbove(byDirectory, parent));
+}
+
+async function readFile(reader: Reader, path: string): Promise<SourceFile> {
+  const name = path === "-" ? "standard input" : path;
+  const chunks: Buffer[] = [];
+  await namingPath(name, async () => {
+    for await (const chunk of path === "-" ? process.stdin : createReadStream(path, { highWaterMark: CHUNK_BYTES })) {
+      reader.totalBytes += chunk.length;
+      if (reader.totalBytes > MAX_INPUT_BYTES) throw new BerthError("bad-flag", TOO_LARGE);
+      chunks.push(chunk);
+    }
+  });
+  return { name, content: Buffer.concat(chunks) };
+}
+
+/** Reads a file and, if it is a Kustomization, the files that it names. */
+async function loadOnce(reader: Reader, path: string, key: string): Promise<Source> {
+  const earlier = reader.loaded.get(key);
+  if (earlier !== undefined) return earlier;
+  if (reader.loaded.has(key))
+    throw new BerthError("bad-flag", `${path} includes itself. Remove the cycle from its resources`);
+  reader.loaded.set(key, undefined);
+  const file = { ...(await readFile(reader, path)), isFromDirectory: true };
+  const source = (KUSTOMIZATION_NAME.test(basename(path)) && (await loadKustomization(reader, file))) || file;
+  reader.loaded.set(key, source);
+  return source;
+}
+
+async function loadKustomization(
+  reader: Reader,
+  { name, content }: SourceFile,
+): Promise<SourceKustomization | undefined> {
+  const parsed = parseKustomization(content);
+  if (parsed === undefined) return undefined;
+  const directory = dirname(name);
+  const load = async (reference: string): Promise<Source | undefined> => {
+    const path = await findLocalFile(isAbsolute(reference) ? reference : join(directory, reference));
+    if (path === undefined) return undefined;
+    const key = await realpath(path);
+    reader.listed.add(key);
+    return loadOnce(reader, path, key);
+  };
+  const resources: Source[] = [];
+  for (const reference of parsed.resources) {
+    // A URL can contain a user name, a password or a token.
+    const shown = reference.replace(/\/\/[^/]*@/, "//").replace(/\?.*/, "");
+    resources.push((await load(reference)) ?? { name, warning: `${shown} ${NOT_LOCAL}` });
+  }
+  for (const reference of parsed.generatorFiles) resources.push(...[(await load(reference)) ?? []].flat());
+  const inherited = resources.flatMap((source) => ("resources" in source && source.isComponent ? source.changes : []));
+  const changes = [...parsed.changes, ...new Set(inherited)];
+  for (const { field, path } of parsed.changeFiles) {
+    const file = await load(path);
+    if (file !== undefined && "content" in file) changes.push({ field, text: decodeText(file.content).text });
+  }
+  return { name, directory, isComponent: parsed.isComponent, resources, changes };
+}
+
+/** Returns the path of a regular file, or that of a directory's Kustomization. */
+async function findLocalFile(path: string): Promise<string | undefined> {
+  const stats = await stat(path).catch(() => undefined);
+  if (!stats?.isDirectory()) return stats?.isFile() ? path : undefined;
+  const name = (await namingPath(path, () => readdir(path))).sort().find((child) => KUSTOMIZATION_NAME.test(child));
+  return name === undefined ? undefined : join(path, name);
 }
 
 async function namingPath<T>(name: string, read: () => Promise<T>): Promise<T> {

@@ -4,10 +4,13 @@
  * tool runs, so the final configuration cannot be read from the file. They are reported as problems.
  */
 import { asObject, asText, fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
+import { joinWithLimit } from "../../../lib/model/text.ts";
 import { fail } from "../../../lib/runtime/result.ts";
+import { shellQuote } from "../../output/text.ts";
 import { parseDocuments } from "./documents.ts";
 import { decodeText } from "./encoding.ts";
 import { readList, readString } from "./fields.ts";
+import { type Change, namedKinds, readChanges } from "./kustomize.ts";
 import { type AliasUsage, MAX_EMBEDDING_DEPTH, TOO_DEEPLY_EMBEDDED } from "./limits.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
 
@@ -17,6 +20,18 @@ export interface SourceFile {
   readonly content: Uint8Array | string;
   /** The user named the file's directory, not the file. Such a file may be empty or unrelated. */
   readonly isFromDirectory?: boolean;
+  /** The Kustomization in or above the file's directory, if no Kustomization lists the file. */
+  readonly unlistedIn?: string | undefined;
+}
+
+/** A kustomization.yaml with the local files that it names. A source that several of them list is the same object. */
+export interface SourceKustomization {
+  readonly name: string;
+  readonly directory: string;
+  readonly isComponent: boolean;
+  readonly resources: readonly Source[];
+  /** Includes those of its components. */
+  readonly changes: readonly Change[];
 }
 
 /** The objects of one resource, as listed from the cluster. */
@@ -31,7 +46,7 @@ export interface SkippedSource {
   readonly warning: string;
 }
 
-export type Source = SourceFile | SourceList | SkippedSource;
+export type Source = SourceFile | SourceKustomization | SourceList | SkippedSource;
 
 export interface FoundObject {
   readonly raw: JsonObject;
@@ -66,6 +81,8 @@ export interface FoundConfig {
 }
 
 interface Search {
+  /** The product's name on the command line. */
+  readonly product: string;
   readonly matchers: ProductMatchers;
   readonly report: Report;
   readonly objects: FoundObject[];
@@ -75,10 +92,15 @@ interface Search {
   readonly clusterObjects: FoundObject[];
   readonly kinds: Set<string>;
   readonly aliasUsage: AliasUsage;
+  /** The result of `searchSource` for each source, so that none is searched twice. */
+  readonly searched: Map<Source, ReadonlySet<string>>;
+  /** Changes whose resources are unknown, such as the patches in an object of Flux or Argo CD. */
+  readonly patches: { readonly at: InputLocation; readonly change: Change }[];
   /** How many strings the current document is embedded in. */
   readonly embeddingDepth: number;
 }
 
+const MAX_NAMES_PER_MESSAGE = 5;
 const ENCRYPTED = /^ENC\[/;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
@@ -86,16 +108,102 @@ const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the
  * Adds errors (`problems`) and remarks for the user (`notes`) to `report`. The "" that this file passes to `addProblem`
  * means that the message quotes no offending value.
  */
-export function findConfig(sources: readonly Source[], matchers: ProductMatchers, report: Report): FoundConfig {
-  const found = { objects: [], settings: [], services: [], speakers: [], clusterObjects: [], kinds: new Set<string>() };
-  const search: Search = { ...found, matchers, report, aliasUsage: { bytes: 0 }, embeddingDepth: 0 };
-  for (const source of sources) {
-    const at = { file: source.name, document: 1, object: "", path: "" };
-    if ("warning" in source) addNote(report, source.name, source.warning);
-    else if ("objects" in source) visit(search, at, source.objects);
-    else searchFile(search, at, source);
+export function findConfig(
+  product: string,
+  sources: readonly Source[],
+  matchers: ProductMatchers,
+  report: Report,
+): FoundConfig {
+  const search = createSearch(product, matchers, report, { bytes: 0 });
+  const withConfig = sources.filter((source) => searchSource(search, source).size > 0);
+  const roots = withConfig.flatMap((source) => ("resources" in source ? source.directory : []));
+  if (roots.length > 1) {
+    const text = `Several Kustomize directories were combined: ${joinWithLimit(roots, MAX_NAMES_PER_MESSAGE)}. If the cluster does not use all of them, name only those that it uses`;
+    addNote(report, "", text);
   }
-  return found;
+  const kinds = new Set(search.objects.map(({ raw }) => readString(raw["kind"]) ?? ""));
+  // Other applications have DaemonSets and HelmReleases too, so a patch of those kinds may be unrelated.
+  const sharedKinds = new Set(withConfig.flatMap((source) => [...searchSource(search, source)]));
+  for (const { at, change } of search.patches) {
+    if (refuseChange(search, at, change, kinds, "DIRECTORY")) continue;
+    if (namedKinds(change).some((kind) => sharedKinds.has(kind))) noteChanges(search, at, [change], "DIRECTORY");
+  }
+  return search;
+}
+
+function createSearch(product: string, matchers: ProductMatchers, report: Report, aliasUsage: AliasUsage): Search {
+  const found = { objects: [], settings: [], services: [], speakers: [], clusterObjects: [], kinds: new Set<string>() };
+  return { ...found, product, matchers, report, aliasUsage, searched: new Map(), patches: [], embeddingDepth: 0 };
+}
+
+/** Returns the kinds of the objects in which the source has configuration, with "" for settings outside an object. */
+function searchSource(search: Search, source: Source): ReadonlySet<string> {
+  const earlier = search.searched.get(source);
+  if (earlier !== undefined) return earlier;
+  const at = { file: source.name, document: 1, object: "", path: "" };
+  const kinds =
+    "resources" in source
+      ? searchKustomization(search, at, source)
+      : collectKinds(search, () => {
+          if ("warning" in source) addNote(search.report, source.name, source.warning);
+          else if ("objects" in source) visit(search, at, source.objects);
+          else if (!skipUnlisted(search, at, source)) searchFile(search, at, source);
+        });
+  search.searched.set(source, kinds);
+  return kinds;
+}
+
+function collectKinds({ objects, settings, speakers }: Search, run: () => void): ReadonlySet<string> {
+  const lists = [objects, settings, speakers].map((list) => ({ list, start: list.length }));
+  run();
+  return new Set(lists.flatMap(({ list, start }) => list.slice(start)).map(({ at }) => at.object.split(" ")[0] ?? ""));
+}
+
+/** Kustomize ignores a file that it does not list. So does the import, unless the user names the file. */
+function skipUnlisted(search: Search, at: InputLocation, file: SourceFile): boolean {
+  const { unlistedIn, isFromDirectory = false } = file;
+  if (unlistedIn === undefined) return false;
+  const trial = createSearch(search.product, search.matchers, { notes: [], problems: [] }, search.aliasUsage);
+  if (collectKinds(trial, () => searchFile(trial, at, file)).size > 0) {
+    const text = isFromDirectory
+      ? `Skipped, because ${unlistedIn} does not list it. To import it anyway, name it as an argument`
+      : `Imported, although ${unlistedIn} does not list it. Check that it is in use`;
+    addNote(search.report, file.name, text);
+  }
+  return isFromDirectory;
+}
+
+function searchKustomization(search: Search, at: InputLocation, source: SourceKustomization): ReadonlySet<string> {
+  const { directory, resources, changes } = source;
+  const kinds = new Set(resources.flatMap((resource) => [...searchSource(search, resource)]));
+  const others = changes.filter((change) => !refuseChange(search, at, change, kinds, directory));
+  if (kinds.size > 0 && others.length > 0 && !source.isComponent) noteChanges(search, at, others, directory);
+  return kinds;
+}
+
+function noteChanges(search: Search, at: InputLocation, changes: readonly Change[], directory: string): void {
+  const names = [...new Set(changes.map(({ field }) => field))].join(", ");
+  const text = `The import does not apply ${names}. If that affects pools, peers or speakers, run \`${renderCommand(search, directory)}\` instead`;
+  addNote(search.report, at.object || at.file, text);
+}
+
+/** Reports a problem and returns true if the change contains configuration or names one of `kinds`. */
+function refuseChange(
+  search: Search,
+  at: InputLocation,
+  change: Change,
+  kinds: ReadonlySet<string>,
+  directory: string,
+): boolean {
+  if (!search.matchers.textPattern.test(change.text) && !namedKinds(change).some((kind) => kinds.has(kind)))
+    return false;
+  const reason = `a Kustomization modifies the configuration, and the import does not apply its changes. Run \`${renderCommand(search, directory)}\`, or import from the cluster`;
+  addProblem(search.report, childLocation(at, change.field), "", reason);
+  return true;
+}
+
+function renderCommand({ product }: Search, directory: string): string {
+  return `kubectl kustomize ${shellQuote(directory)} | kubectl berth import ${product} -`;
 }
 
 function searchFile(search: Search, at: InputLocation, { name, content, isFromDirectory }: SourceFile): void {
@@ -209,7 +317,7 @@ function visitObject(search: Search, at: InputLocation, raw: JsonObject, apiVers
   else if (kind === "Node" || kind === "ServiceCIDR") search.clusterObjects.push(found);
   else if (kind === "DaemonSet" || kind === "Pod") {
     if (findSpeakerContainer(raw, search.matchers) !== undefined) search.speakers.push(found);
-  } else if (kind === "Kustomization") visitKustomization(search, found.at, raw);
+  } else if (kind === "Kustomization" || kind === "Component") visitKustomization(search, found.at, raw);
   else visitFields(search, found.at, raw);
 }
 
@@ -219,7 +327,8 @@ function visitObject(search: Search, at: InputLocation, raw: JsonObject, apiVers
  */
 function visitFields(search: Search, at: InputLocation, raw: JsonObject): void {
   for (const [field, value] of Object.entries(raw)) {
-    if (field !== "metadata" && field !== "status") visit(search, childLocation(at, field), value);
+    if (field === "kustomize") visitKustomization(search, childLocation(at, field), fields(value));
+    else if (field !== "metadata" && field !== "status") visit(search, childLocation(at, field), value);
   }
 }
 
@@ -248,9 +357,11 @@ function isKustomization(raw: JsonObject): boolean {
 }
 
 /** Kustomize patches look like whole objects but are only fragments, so they cannot be imported. */
-function visitKustomization({ matchers, report }: Search, at: InputLocation, raw: JsonObject): void {
-  if (!matchers.textPattern.test(JSON.stringify(raw))) return;
-  const reason =
-    "a Kustomization modifies objects in other files and cannot be imported directly. Import the output of `kubectl kustomize DIRECTORY`, or import from the cluster";
-  addProblem(report, at, "", reason);
+function visitKustomization({ patches }: Search, at: InputLocation, raw: JsonObject): void {
+  // Flux's other fields, such as healthChecks, name kinds without changing them.
+  const isFlux = "spec" in raw;
+  const changes = readChanges(isFlux ? fields(raw["spec"]) : raw).filter(
+    ({ field }) => !isFlux || field.startsWith("patches"),
+  );
+  for (const change of changes) patches.push({ at: isFlux ? childLocation(at, "spec") : at, change });
 }
