@@ -19,6 +19,7 @@ import { addNote, addProblem, deduplicate, type Note, type Problem, type Report 
 import { type ClusterFacts, checkPools, noteForeignSubnets, readClusterFacts } from "./pools/checks.ts";
 import { readPlacement, restrictToNodes } from "./pools/placement.ts";
 import {
+  type Announcement,
   buildPoolObject,
   formatHostCidr,
   MAX_RANGES_PER_POOL,
@@ -29,14 +30,13 @@ import {
   uniqueValidName,
 } from "./pools/pools.ts";
 import { ciliumMatchers, ciliumServiceRules, readCiliumPools } from "./products/cilium.ts";
+import { kubeVipMatchers, kubeVipServiceRules, readKubeVipPools, readKubeVipUse } from "./products/kube-vip.ts";
 import {
   findKubeVipSpeakers,
-  kubeVipMatchers,
-  kubeVipServiceRules,
   readControlPlaneAddresses,
-  readKubeVipPools,
-  readKubeVipUse,
-} from "./products/kube-vip.ts";
+  readKubeVipAnnouncement,
+  readKubeVipPeers,
+} from "./products/kube-vip-speakers.ts";
 import { findMetallbSpeakers, metallbMatchers, readMetallbPeers, readMetallbPools } from "./products/metallb.ts";
 import { metallbServiceRules } from "./products/metallb-services.ts";
 import { openelbMatchers, openelbServiceRules, readOpenelbPools, readOpenelbUse } from "./products/openelb.ts";
@@ -77,6 +77,8 @@ interface ProductImporter {
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
   /** Reads the product's BGP peers. Absent if the import does not convert its BGP settings. */
   readonly readPeers?: (report: Report, found: FoundConfig) => readonly PeerDraft[];
+  /** Reads how the product announces addresses that are in none of its pools. The default is layer 2. */
+  readonly readAnnouncement?: (found: FoundConfig) => Announcement;
   /** Finds what decides the nodes that announce. The default is `found.speakers`. */
   readonly findSpeakers?: (found: FoundConfig) => readonly FoundObject[];
   /** Reads the address use that the product records outside Services. */
@@ -116,6 +118,8 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
     matchers: kubeVipMatchers,
     serviceRules: kubeVipServiceRules,
     readPools: readKubeVipPools,
+    readPeers: readKubeVipPeers,
+    readAnnouncement: readKubeVipAnnouncement,
     findSpeakers: findKubeVipSpeakers,
     readRecordedUse: readKubeVipUse,
     readReservedAddresses: readControlPlaneAddresses,
@@ -125,7 +129,9 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
     matchers: ciliumMatchers,
     serviceRules: ciliumServiceRules,
     readPools: readCiliumPools,
-    command: "kubectl get ciliumloadbalancerippools,ciliuml2announcementpolicies,nodes,services -A -o yaml",
+    // kubectl prints nothing if one kind is unknown, and a cluster may lack either set of BGP kinds.
+    command:
+      "kubectl get ciliumloadbalancerippools,ciliuml2announcementpolicies,nodes,services -A -o yaml; kubectl get ciliumbgpclusterconfigs,ciliumbgppeerconfigs,ciliumbgpadvertisements -o yaml; kubectl get ciliumbgppeeringpolicies -o yaml",
   },
 };
 
@@ -143,10 +149,16 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const services = parseUniqueServices(report, found.services);
   const cluster = readClusterFacts(found.clusterObjects, services);
   const speakerNodes = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
-  const restrictToSpeakers = (pool: NamedPool) => restrictToNodes(pool, speakerNodes);
+  const announcement = importer.readAnnouncement?.(found) ?? {};
   const named = namePools(report, readPools(report, found));
-  const peers = importPeers(report, (to) => importer.readPeers?.(to, found) ?? [], named, speakerNodes);
-  const pools = named.map((pool) => fitRoutes(report, restrictToSpeakers(pool), peers));
+  const peers = importPeers(
+    report,
+    (to) => importer.readPeers?.(to, found) ?? [],
+    [...named, announcement],
+    speakerNodes,
+  );
+  const finish = (pool: NamedPool) => fitRoutes(report, restrictToNodes(pool, speakerNodes), peers);
+  const pools = named.map(finish);
   const findOwner = checkPools(report, pools, cluster);
   const reserved = [...cluster.nodeAddresses, ...(importer.readReservedAddresses?.(found) ?? [])];
   const plan = migrateServices(report, services, {
@@ -157,7 +169,7 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
     hasNodes: cluster.nodeAddresses.length > 0,
   });
   noteRecordedUse(report, importer.readRecordedUse?.(found) ?? [], services, pools, findOwner);
-  const extraPools = createPoolsForUnpooled(report, plan.unpooledAddresses, pools, cluster).map(restrictToSpeakers);
+  const extraPools = createPoolsForUnpooled(report, plan.unpooledAddresses, pools, cluster, announcement).map(finish);
   const findExtraOwner = checkPools(report, extraPools, cluster);
   noteNoAutoAssign(report, [...pools, ...extraPools]);
   noteForeignSubnets(report, [...pools, ...extraPools], cluster);
@@ -233,6 +245,7 @@ function createPoolsForUnpooled(
   unpooledAddresses: readonly Ip[],
   pools: readonly NamedPool[],
   { nodeAddresses }: ClusterFacts,
+  announcement: Announcement,
 ): readonly NamedPool[] {
   const ranges = unpooledAddresses.toSorted(compareIps).map((ip) => ({
     range: { family: ip.family, first: ip.value, last: ip.value },
@@ -251,10 +264,12 @@ function createPoolsForUnpooled(
       newName: name,
       ranges: ranges.slice(from, from + MAX_RANGES_PER_POOL),
       autoAssign: false,
+      ...announcement,
     });
     const nodeHint = nodeAddresses.length > 0 ? "" : ". Remove any that belong to a node: Berth never assigns those";
-    const bgpHint = pools.some(({ bgp }) => bgp)
-      ? ". To announce them by BGP instead of ARP and NDP, add spec.bgp: {}"
+    const hasBgpHint = announcement.bgp === undefined && pools.some(({ bgp }) => bgp);
+    const bgpHint = hasBgpHint
+      ? ". To announce them by BGP instead of ARP and NDP, copy spec.bgp from another pool"
       : "";
     const text = `This pool contains Service addresses that are not in any imported pool. Exclude them from your DHCP server's range. If a pool is missing from the input, import it too${nodeHint}${bgpHint}`;
     addNote(report, `IPPool ${name}`, text);

@@ -33,7 +33,7 @@ export function formatImportSummary(
           `Converted ${converted}${warnings}. The cluster was not changed.`,
           ...(unchecked.length === 0
             ? []
-            : [`To also check ${unchecked.join(" and ")}, import from the cluster: name no files.`]),
+            : [`To also check ${unchecked.join(" and ")}, run the import without files, which reads the cluster.`]),
           ...(patchCount === 0 ? [] : [patches]),
         ];
   return lines.map(escapeControlCharacters).join("\n");

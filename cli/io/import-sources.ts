@@ -30,31 +30,27 @@ interface Resource {
   readonly namespace?: string;
   /** The import works without it, so a missing permission is only a warning. */
   readonly isOptional?: boolean;
-  /** Read only if the cluster does not serve `apiVersion`, because it lacks fields. */
+  /** Read only if the cluster does not serve `apiVersion`. */
   readonly olderVersion?: string;
 }
 
 const resources = (apiVersion: string, ...kinds: readonly string[]): readonly Resource[] =>
   kinds.map((kind) => ({ apiVersion, kind }));
+const withOlderVersion = (olderVersion: string, all: readonly Resource[]): readonly Resource[] =>
+  all.map((resource) => ({ ...resource, olderVersion }));
 
 /** Each product's configuration, in the versions that are in use. Those that the cluster does not serve are skipped. */
 const CONFIG_RESOURCES: Readonly<Record<Product, readonly Resource[]>> = {
   metallb: resources("metallb.io/v1beta1", "IPAddressPool", "L2Advertisement", "BGPAdvertisement", "AddressPool"),
   openelb: resources("network.kubesphere.io/v1alpha2", "Eip"),
-  purelb: ["purelb.io/v2", "purelb.io/v1"].flatMap((version) => resources(version, "ServiceGroup", "LBNodeAgent")),
+  purelb: withOlderVersion("purelb.io/v1", resources("purelb.io/v2", "ServiceGroup", "LBNodeAgent")),
   "kube-vip": [
     { apiVersion: "v1", kind: "ConfigMap", namespace: "kube-system" },
     { apiVersion: "apps/v1", kind: "DaemonSet", namespace: "kube-system" },
   ],
   cilium: [
-    ...resources("cilium.io/v2", "CiliumLoadBalancerIPPool", "CiliumBGPClusterConfig"),
-    ...resources(
-      "cilium.io/v2alpha1",
-      "CiliumLoadBalancerIPPool",
-      "CiliumL2AnnouncementPolicy",
-      "CiliumBGPClusterConfig",
-      "CiliumBGPPeeringPolicy",
-    ),
+    ...resources("cilium.io/v2", "CiliumLoadBalancerIPPool"),
+    ...resources("cilium.io/v2alpha1", "CiliumLoadBalancerIPPool", "CiliumL2AnnouncementPolicy"),
   ],
 };
 
@@ -66,6 +62,13 @@ const BGP_RESOURCES: Readonly<Partial<Record<Product, readonly Resource[]>>> = {
     ...resources("frrk8s.metallb.io/v1beta1", "FRRConfiguration"),
   ],
   openelb: resources("network.kubesphere.io/v1alpha2", "BgpConf", "BgpPeer"),
+  cilium: [
+    ...withOlderVersion(
+      "cilium.io/v2alpha1",
+      resources("cilium.io/v2", "CiliumBGPClusterConfig", "CiliumBGPPeerConfig", "CiliumBGPAdvertisement"),
+    ),
+    ...resources("cilium.io/v2alpha1", "CiliumBGPPeeringPolicy"),
+  ],
 };
 
 const CILIUM_SETTINGS: Resource = { apiVersion: "v1", kind: "ConfigMap", isOptional: true };

@@ -71,6 +71,19 @@ test("reads each Cilium pool once, although the cluster serves it in two version
   expect(yaml).toContain("BERTH_CLASS_LESS=false");
 });
 
+test.each(["v2", "v2alpha1"])("reads Cilium's BGP advertisements as %s", async (version) => {
+  const advertisements = [{ advertisementType: "Service", service: { addresses: ["LoadBalancerIP"] }, selector: {} }];
+  const api = fakeApiFor({
+    ciliumloadbalancerippools: [{ metadata: { name: "lab" }, spec: { blocks: [{ start: "10.0.0.5" }] } }],
+    ciliumbgpadvertisements: [{ metadata: { name: "all" }, spec: { advertisements } }],
+  });
+  const get: KubeApi["get"] = (path) =>
+    api.get(path.includes("cilium.io") && !path.includes(`/${version}/`) ? "/missing" : path);
+  const { objects, unchecked } = importFrom("cilium", await readProductConfig({ ...api, get }, "cilium"));
+  expect(objects).toMatchObject([{ spec: { bgp: { peers: [] } } }]);
+  expect(unchecked).toEqual([]);
+});
+
 test("warns if it may not list Nodes, and fails if it may not list Services", async () => {
   const api = fakeApiFor({ ipaddresspools: [POOL] });
   const without = (resource: string): KubeApi => ({

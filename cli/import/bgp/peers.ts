@@ -4,7 +4,7 @@ import type { JsonObject } from "../../../lib/model/decode.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { type LabelSelector, labelSelectorJson } from "../../../lib/model/selector.ts";
 import { addNote, addProblem, type Report } from "../input/report.ts";
-import { isValidName, type PoolDraft, uniqueValidName } from "../pools/pools.ts";
+import { type Announcement, isValidName, uniqueValidName } from "../pools/pools.ts";
 import { areDisjoint, intersectSelectors, matchesEverything } from "../pools/selectors.ts";
 import { type PasswordSecrets, planSecret } from "./passwords.ts";
 import type { PeerDraft } from "./peer-fields.ts";
@@ -41,7 +41,7 @@ const PREVIOUS_HOLD_SECONDS = 90;
 export function importPeers(
   report: Report,
   readPeers: (report: Report) => readonly PeerDraft[],
-  pools: readonly PoolDraft[],
+  pools: readonly Announcement[],
   speakerSelector: LabelSelector | undefined,
 ): ImportedPeers {
   const drafts = readNeededPeers(report, readPeers, pools);
@@ -75,7 +75,7 @@ export function importPeers(
 function readNeededPeers(
   report: Report,
   readPeers: (report: Report) => readonly PeerDraft[],
-  pools: readonly PoolDraft[],
+  pools: readonly Announcement[],
 ): readonly PeerDraft[] {
   if (pools.every(({ bgp }) => bgp === undefined)) {
     const text = "Not imported, because no imported pool uses BGP. Check that the input is complete";

@@ -55,7 +55,7 @@ function fitPrefixLengths(report: Report, pool: NamedPool, { prefixLength }: Rou
 function noteMissingPeers(report: Report, subject: string, bgp: BgpRules, { objects }: ImportedPeers): void {
   const names = objects.map(({ metadata }) => metadata.name);
   const missing = namedPeers(bgp).filter((name) => !names.includes(name));
-  const remedy = "Add the peer to the input, or create the BGPPeer yourself (see docs/bgp.md)";
+  const remedy = "Create the BGPPeer yourself (see docs/bgp.md), unless the peer is only missing from the input";
   if (missing.length > 0)
     addNote(report, subject, `Has routes for BGPPeer ${missing.join(", ")}, which was not imported. ${remedy}`);
   else if (bgp.peers === undefined && !names.some((name) => selectsPeer(bgp, name)))

@@ -10,6 +10,7 @@ import { shellQuote } from "../../output/text.ts";
 import { parseDocuments } from "./documents.ts";
 import { decodeText } from "./encoding.ts";
 import { readList, readString } from "./fields.ts";
+import { INDIRECT_VALUES_PATH, installsChart, type SpeakerChart, VALUES_PATH } from "./helm.ts";
 import { type Change, namedKinds, readChanges } from "./kustomize.ts";
 import { type AliasUsage, MAX_EMBEDDING_DEPTH, TOO_DEEPLY_EMBEDDED } from "./limits.ts";
 import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
@@ -66,13 +67,14 @@ export interface ProductMatchers {
   readonly helmParameterPrefix?: string;
   /** Matches the container image that announces the product's addresses. */
   readonly speakerImage?: RegExp;
+  readonly speakerChart?: SpeakerChart;
 }
 
 export interface FoundConfig {
   readonly objects: readonly FoundObject[];
   readonly settings: readonly FoundObject[];
   readonly services: readonly FoundObject[];
-  /** The DaemonSets and static Pods that announce the product's addresses. */
+  /** The DaemonSets and static Pods that announce the product's addresses, and the values of a `speakerChart`. */
   readonly speakers: readonly FoundObject[];
   /** Nodes and ServiceCIDRs, whose addresses Berth does not assign. */
   readonly clusterObjects: readonly FoundObject[];
@@ -98,6 +100,8 @@ interface Search {
   readonly patches: { readonly at: InputLocation; readonly change: Change }[];
   /** How many strings the current document is embedded in. */
   readonly embeddingDepth: number;
+  /** Whether the current object installs the `speakerChart`. */
+  readonly isInSpeakerChart?: boolean;
 }
 
 const MAX_NAMES_PER_MESSAGE = 5;
@@ -232,7 +236,10 @@ export function podSpecOf(raw: JsonObject): JsonObject {
   return raw["kind"] === "Pod" ? spec : fields(fields(spec["template"])["spec"]);
 }
 
-export function findSpeakerContainer(raw: JsonObject, { speakerImage }: ProductMatchers): JsonObject | undefined {
+export function findSpeakerContainer(
+  raw: JsonObject,
+  { speakerImage }: Pick<ProductMatchers, "speakerImage">,
+): JsonObject | undefined {
   return readList(podSpecOf(raw)["containers"])
     .map(fields)
     .find(({ image }) => speakerImage?.test(readString(image) ?? ""));
@@ -278,6 +285,8 @@ function searchDocuments(search: Search, at: InputLocation, text: string): reado
 
 function visit(search: Search, at: InputLocation, value: Json | undefined): void {
   const raw = asObject(value);
+  if (search.isInSpeakerChart && INDIRECT_VALUES_PATH.test(at.path))
+    addNote(search.report, at.object, `The values in ${at.path} were not read. ${IMPORT_INSTEAD}`);
   if (typeof value === "string") visitText(search, at, value);
   else if (Array.isArray(value))
     for (const [index, item] of value.entries()) visit(search, childLocation(at, index), item);
@@ -292,9 +301,15 @@ function visitMap(search: Search, at: InputLocation, raw: JsonObject): void {
   else if (isObject) visitObject(search, at, raw, apiVersion ?? "", kind);
   else if (isKustomization(raw)) visitKustomization(search, at, raw);
   else {
-    if (search.matchers.isSettings(raw)) search.settings.push({ raw, at });
-    visitFields(search, at, raw);
+    const { isSettings, speakerChart } = search.matchers;
+    if (isSettings(raw)) search.settings.push({ raw, at });
+    if (isSpeakerValues(search, at) || speakerChart?.isValues(raw)) search.speakers.push({ raw, at });
+    visitFields(installsChart(raw, speakerChart) ? { ...search, isInSpeakerChart: true } : search, at, raw);
   }
+}
+
+function isSpeakerValues({ isInSpeakerChart = false }: Search, at: InputLocation): boolean {
+  return isInSpeakerChart && VALUES_PATH.test(at.path);
 }
 
 /**
@@ -344,7 +359,7 @@ function visitText(search: Search, at: InputLocation, text: string): void {
       "",
       "the value is encrypted with SOPS. Import the output of `sops -d`, or import from the cluster",
     );
-  } else if (matchers.textPattern.test(text)) {
+  } else if (matchers.textPattern.test(text) || isSpeakerValues(search, at)) {
     searchDocuments({ ...search, embeddingDepth: search.embeddingDepth + 1 }, at, text);
   }
 }

@@ -75,7 +75,7 @@ export function noteForeignSubnets(report: Report, pools: readonly NamedPool[], 
   );
   const subnets = [...new Map(perNode.map((subnet) => [subnet.last, subnet])).values()];
   for (const pool of pools) {
-    if (isBgpOnly(pool) || (pool.l2?.interfaces.length ?? 0) > 0) continue;
+    if (isBgpOnly(pool) || pool.hasKnownSubnets || (pool.l2?.interfaces.length ?? 0) > 0) continue;
     const foreign = pool.ranges.filter(({ range }) => !subnets.some((subnet) => rangesOverlap(subnet, range)));
     if (foreign.length === 0) continue;
     const ranges = joinWithLimit(

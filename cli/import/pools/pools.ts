@@ -26,9 +26,13 @@ export interface PoolDraft {
   readonly l2?: L2Rules | undefined;
   /** Set if the pool uses BGP. It then uses layer 2 only if `l2` is set too. */
   readonly bgp?: BgpRules | undefined;
+  /** True if the product's own settings show whether the ranges are in the nodes' subnets. */
+  readonly hasKnownSubnets?: boolean | undefined;
   /** How many of its addresses are in use, according to the original pool's status. */
   readonly assignedCount?: number | undefined;
 }
+
+export type Announcement = Pick<PoolDraft, "l2" | "bgp">;
 
 /** A draft together with the name that its IPPool will have. */
 export interface NamedPool extends PoolDraft {

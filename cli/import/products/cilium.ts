@@ -1,6 +1,6 @@
 /**
- * Imports from Cilium's LB IPAM: CiliumLoadBalancerIPPools of both API versions, and the L2 announcement policies. The
- * "settings" are Cilium's Helm values or the content of its ConfigMap.
+ * Imports from Cilium's LB IPAM: CiliumLoadBalancerIPPools of both API versions, and the L2 announcement policies and
+ * BGP objects. The "settings" are Cilium's Helm values or the content of its ConfigMap.
  */
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { parseConditions } from "../../../lib/model/conditions.ts";
@@ -14,7 +14,7 @@ import { type Advertisement, mergeAdvertisements } from "../pools/advertisements
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import { formatSelector, fromExpressions, readSelector, toExpressions } from "../pools/selectors.ts";
 import type { ServiceRules } from "../services/migration.ts";
-import { noteBgpPool, noteBgpSettings } from "./bgp.ts";
+import { BGP_KINDS, bgpRulesFor, readAdvertisedServices } from "./cilium-bgp.ts";
 import { policiesFor, readPolicy } from "./cilium-l2.ts";
 
 const POOL_KIND = "CiliumLoadBalancerIPPool";
@@ -31,7 +31,7 @@ export const ciliumMatchers: ProductMatchers = {
   isProductObject: (apiVersion, kind) =>
     apiVersion.startsWith("cilium.io/") && /^Cilium(L2|LoadBalancer|BGP)/i.test(kind),
   isSettings: (raw) => DEFAULT_IPAM_KEYS.some((key) => key in raw),
-  textPattern: /kind["']?\s*:\s*["']?Cilium(LoadBalancerIPPool|L2AnnouncementPolicy)\b/,
+  textPattern: /kind["']?\s*:\s*["']?Cilium(LoadBalancerIPPool|L2AnnouncementPolicy|BGP\w+)\b/,
 };
 
 /** Each annotation also has an older name, such as io.cilium/lb-ipam-ips. */
@@ -57,25 +57,16 @@ export const ciliumServiceRules: ServiceRules = {
 
 export function readCiliumPools(report: Report, { objects, settings }: FoundConfig): readonly PoolDraft[] {
   const ofKind = (kind: string) => objects.filter(({ raw }) => raw["kind"] === kind);
-  const bgp = objects.filter(({ raw }) => readString(raw["kind"])?.startsWith("CiliumBGP"));
-  noteUnknownKinds(
-    report,
-    objects.filter((object) => !bgp.includes(object)),
-    [POOL_KIND, POLICY_KIND],
-  );
+  noteUnknownKinds(report, objects, [POOL_KIND, POLICY_KIND, ...BGP_KINDS]);
   if (ofKind(POOL_KIND).length > 0) {
     const text =
       "Cilium clears a Service's addresses when its pool is deleted. Before you delete Cilium's pools, every Service must request its current addresses. The patch commands do that for the Services in the input";
     addNote(report, "", text);
   }
-  noteBgpSettings(
-    report,
-    "Cilium",
-    bgp.map(({ at }) => at.object),
-  );
+  const advertised = readAdvertisedServices(report, objects);
   noteDefaultIpam(report, settings);
   const policies = ofKind(POLICY_KIND).flatMap((object) => readPolicy(report, object) ?? []);
-  return readValidItems(report, ofKind(POOL_KIND), (object) => readPool(report, object, policies, bgp.length > 0));
+  return readValidItems(report, ofKind(POOL_KIND), (object) => readPool(report, object, policies, advertised));
 }
 
 function noteDefaultIpam(report: Report, settings: readonly FoundObject[]): void {
@@ -90,7 +81,7 @@ function readPool(
   report: Report,
   found: FoundObject,
   policies: readonly Advertisement[],
-  hasBgp: boolean,
+  advertised: readonly LabelSelector[],
 ): PoolDraft | undefined {
   const { raw, at } = found;
   const spec = fields(raw["spec"]);
@@ -112,9 +103,9 @@ function readPool(
     addNote(report, noteSubject, text);
   }
   const matching = policiesFor(policies, selector);
-  if (hasBgp) noteBgpPool(report, noteSubject, "Cilium");
-  else if (matching.length === 0) {
-    const text = `No ${POLICY_KIND} in the input announces this pool, but Berth will announce it from every node. If you have such a policy, import it too`;
+  const bgp = bgpRulesFor(report, advertised, selector);
+  if (bgp === undefined && matching.length === 0) {
+    const text = `No ${POLICY_KIND} in the input announces this pool, and no BGP advertisement does, but Berth will announce it from every node. If you have either, import it too`;
     addNote(report, noteSubject, text);
   }
   const access = convertSelector(report, noteSubject, selector);
@@ -124,7 +115,8 @@ function readPool(
     ranges: readBlocks(report, noteSubject, found),
     ...access,
     autoAssign: access.autoAssign && !isDisabled,
-    l2: mergeAdvertisements(report, noteSubject, "Cilium", matching),
+    l2: matching.length === 0 ? undefined : mergeAdvertisements(report, noteSubject, "Cilium", matching),
+    bgp,
   };
 }
 

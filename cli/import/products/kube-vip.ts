@@ -4,20 +4,25 @@
  *
  * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object.
  */
-import type { ReservedAddress } from "../../../controller/pools/reserved-addresses.ts";
-import { formatIp, parseIp } from "../../../lib/address/ip.ts";
+import { formatIp } from "../../../lib/address/ip.ts";
 import { rangeContains, rangeSize } from "../../../lib/address/range.ts";
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { fields, type Json, parseJson } from "../../../lib/model/decode.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { readBoolean, readList, readString, readStringMap } from "../input/fields.ts";
-import { type FoundConfig, type FoundObject, findSpeakerContainer, type ProductMatchers } from "../input/find.ts";
+import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts";
 import { addNote, childLocation, type Report } from "../input/report.ts";
 import { readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import type { ServiceRequests, ServiceRules } from "../services/migration.ts";
 import type { RecordedUse } from "../services/recorded-use.ts";
-import { noteBgpPool } from "./bgp.ts";
+import {
+  KUBE_VIP_IMAGE,
+  kubeVipChart,
+  noteUnreadSettings,
+  readControlPlaneAddresses,
+  readKubeVipAnnouncement,
+} from "./kube-vip-speakers.ts";
 
 const RANGE_KEY = /^(cidr|range)-(.+)$/;
 /** Early versions of the cloud provider list the assigned addresses under this key, as JSON. */
@@ -29,9 +34,11 @@ const DHCP_ADDRESS = /^(0\.0\.0\.0|::)(\/\d+)?$/;
 export const kubeVipMatchers: ProductMatchers = {
   isProductObject: () => false,
   isSettings: (raw) => Object.keys(raw).some((key) => RANGE_KEY.test(key) || key === SERVICES_KEY),
-  speakerImage: /kube-vip(?!-cloud-provider)/,
-  /** Recognises a string that contains the settings as embedded YAML. */
-  textPattern: /^[ \t]*["']?(cidr|range)-[a-z0-9-]+["']?\s*:/m,
+  speakerImage: KUBE_VIP_IMAGE,
+  speakerChart: kubeVipChart,
+  /** Recognises a string that contains the settings, or the values of kube-vip's chart, as embedded YAML. */
+  textPattern:
+    /^[ \t]*["']?(cidr|range)-[a-z0-9-]+["']?\s*:|^[ \t]*env:.*\n(?:[ \t].*\n|\n){0,50}?[ \t]+(vip_\w+|(bgp|cp|svc)_enable):/m,
 };
 
 const KNOWN_ANNOTATIONS = "loadbalancerIPs|vipHost|active-endpoint|active-endpoint-ipv6|kube-vip-class|ignore";
@@ -68,35 +75,16 @@ export function readKubeVipPools(report: Report, found: FoundConfig): readonly P
   const interfaceNote =
     "kube-vip adds addresses to node interfaces. IPPools report ReservedAddressInUse until the Service addresses are removed from the nodes. This is harmless";
   for (const text of [controlPlaneNote, interfaceNote]) addNote(report, "", text);
-  const environments = findKubeVipSpeakers(found).map(readEnvironment);
-  const usesBgp = environments.some((env) => env.get("bgp_enable") === "true");
-  // In BGP mode, the interface is usually the loopback, which only holds the addresses.
-  const interfaces = environments.flatMap(
-    (env) => (!usesBgp && (env.get("vip_servicesinterface") || env.get("vip_interface"))) || [],
-  );
-  const defaultL2 = { interfaces: [...new Set(interfaces)], nodeSelector: undefined, preferred: [] };
-  const drafts = found.settings
+  noteUnreadSettings(report, found);
+  const { l2, bgp } = readKubeVipAnnouncement(found);
+  return found.settings
     .flatMap((config) => readSettings(report, config))
     .map((draft) => ({
       ...draft,
       excluded: controlPlane.filter((ip) => draft.ranges.some(({ range }) => rangeContains(range, ip))),
-      l2: draft.l2 ?? defaultL2,
+      l2: l2 && (draft.l2 ?? l2),
+      bgp,
     }));
-  if (usesBgp) for (const { name } of drafts) noteBgpPool(report, `IPPool ${name}`, "kube-vip");
-  return drafts;
-}
-
-/** Leaves out the instances that only serve the control plane. */
-export function findKubeVipSpeakers({ speakers }: FoundConfig): readonly FoundObject[] {
-  return speakers.filter((speaker) => readEnvironment(speaker).get("svc_enable") === "true");
-}
-
-export function readControlPlaneAddresses({ speakers }: FoundConfig): readonly ReservedAddress[] {
-  const texts = speakers.map(readEnvironment).flatMap((env) => [env.get("address"), env.get("vip_address")]);
-  return [...new Set(texts)].flatMap((text) => {
-    const ip = parseIp(text ?? "");
-    return ip.ok ? [{ ip: ip.value, description: "the control plane address, which stays with kube-vip" }] : [];
-  });
 }
 
 export function readKubeVipUse({ settings }: FoundConfig): readonly RecordedUse[] {
@@ -109,11 +97,6 @@ export function readKubeVipUse({ settings }: FoundConfig): readonly RecordedUse[
         users: serviceName,
       })),
   );
-}
-
-function readEnvironment({ raw }: FoundObject): ReadonlyMap<string, string> {
-  const variables = readList(findSpeakerContainer(raw, kubeVipMatchers)?.["env"]).map(readStringMap);
-  return new Map(variables.map(({ name = "", value = "" }) => [name, value]));
 }
 
 /** The order of precedence for a namespace is its `cidr-` key, cidr-global, its `range-` key, then range-global. */

@@ -231,7 +231,7 @@ describe("the speakers' placement", () => {
     expect(arp.pools["global"]?.["l2"]).toEqual({ interfaces: ["eth1"] });
     const bgp = runImport("kube-vip", GLOBAL, kubeVip({ svc_enable: "true", vip_interface: "lo", bgp_enable: "true" }));
     expect(bgp.pools["global"]).not.toHaveProperty("l2");
-    expect(bgp.notes).toContainEqual(containing("IPPool global: kube-vip announces this pool's addresses over BGP"));
+    expect(bgp.pools["global"]?.["bgp"]).toEqual({});
     const withClass = runImport("metallb", pool(), daemonSet({ ...SPEAKER, args: ["--lb-class=a.example/b"] }));
     expect(withClass.notes).toContainEqual(containing('only loadBalancerClass "a.example/b"'));
   });

@@ -108,10 +108,6 @@ describe("policies", () => {
     ],
     [policy({ externalIPs: true }), "Berth does not announce spec.externalIPs"],
     [policy({ interfaces: ["^eth0$", "^(eth)+$"] }), "^(eth)+$ cannot be converted to a glob"],
-    [
-      object("cilium.io/v2", "CiliumBGPClusterConfig", "c", {}),
-      "IPPool a: Cilium announces this pool's addresses over BGP",
-    ],
   ])("get a note for what an IPPool cannot express: %s", (other, note) => {
     const { pools, notes } = runImport("cilium", pool(), other);
     expect(pools).toEqual({ a: { addresses } });
@@ -132,6 +128,71 @@ describe("policies", () => {
 
   test.each(["(?i)eth", "eth(0", "(a|b)".repeat(7)])("cannot have %s converted", (expression) => {
     expect(regexToGlobs(expression)).toBeUndefined();
+  });
+});
+
+describe("BGP", () => {
+  const bgp = (kind: string, spec: object, labels: object = {}) =>
+    object("cilium.io/v2", `CiliumBGP${kind}`, "x", spec, { labels });
+  const SERVICES = { advertisementType: "Service", service: { addresses: ["LoadBalancerIP"] }, selector: {} };
+  const advertisement = (entry: object = {}, labels = { to: "router" }) =>
+    bgp("Advertisement", { advertisements: [{ ...SERVICES, ...entry }] }, labels);
+  const clusterConfig = (peer: object) => bgp("ClusterConfig", { bgpInstances: [{ localASN: 65001, peers: [peer] }] });
+  const peerConfig = bgp("PeerConfig", {
+    families: [{ afi: "ipv4", advertisements: { matchLabels: { to: "router" } } }],
+  });
+  const SESSION = [clusterConfig({ peerAddress: "10.1.0.1", peerConfigRef: { name: "x" } }), peerConfig];
+  const peeringPolicy = (router: object) => bgp("PeeringPolicy", { virtualRouters: [router] });
+  const serviceSelector = { matchLabels: { zone: "a" } };
+
+  test.each([
+    ["an advertisement that a peer selects", [...SESSION, advertisement()]],
+    ["an advertisement alone", [advertisement()]],
+    ["a peering policy", [peeringPolicy({ serviceSelector: notIn("a") })]],
+    ["an object within a string", [JSON.stringify({ manifest: advertisement() })]],
+  ])("stays with Cilium, given %s", (_, objects) => {
+    const { pools, peers, notes } = runImport("cilium", pool(), ...objects);
+    expect([pools, peers]).toEqual([{ a: { addresses, bgp: { peers: [] } } }, {}]);
+    expect(notes.slice(1)).toEqual([
+      expect.stringMatching(/stay announced by Cilium.*one session.*To let Berth announce/),
+    ]);
+  });
+
+  test("is combined with layer 2 if a policy announces the pool too", () => {
+    expect(runImport("cilium", pool(), policy(), advertisement()).pools).toEqual({
+      a: { addresses, l2: {}, bgp: { peers: [] } },
+    });
+  });
+
+  test.each([
+    [
+      "pod routes",
+      [...SESSION, bgp("Advertisement", { advertisements: [{ advertisementType: "PodCIDR" }] }, { to: "router" })],
+    ],
+    ["pod routes of a peering policy", [peeringPolicy({ exportPodCIDR: true })]],
+    ["cluster IPs", [advertisement({ service: { addresses: ["ClusterIP"] } })]],
+    ["an advertisement without a selector", [advertisement({ selector: null })]],
+    ["the Services of another pool", [advertisement({ selector: { matchLabels: { zone: "b" } } })]],
+    ["an advertisement that no peer config selects", [...SESSION, advertisement({}, { to: "other" })]],
+    ["a peer config that no peer uses", [clusterConfig({}), peerConfig, advertisement()]],
+  ])("says nothing about a pool, given %s", (_, objects) => {
+    const { pools, notes } = runImport("cilium", pool({ serviceSelector }), policy(), ...objects);
+    expect(pools).toEqual({ a: { addresses, serviceSelector } });
+    expect(notes.join()).not.toContain("BGP");
+  });
+
+  test("gets a warning if the advertisements are missing from the input", () => {
+    expect(runImport("cilium", pool(), ...SESSION).notes).toContainEqual(
+      containing("No CiliumBGPAdvertisement is in the input"),
+    );
+  });
+
+  test("has its kinds in the suggested command", () => {
+    expect(runImport("cilium", policy()).problems).toEqual([
+      expect.stringMatching(
+        /ciliumbgpclusterconfigs,ciliumbgppeerconfigs,ciliumbgpadvertisements.*ciliumbgppeeringpolicies/,
+      ),
+    ]);
   });
 });
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { joinDocuments, object, service } from "./objects.ts";
+import { dump } from "js-yaml";
+import { daemonSet, joinDocuments, object, service } from "./objects.ts";
 import { runImport } from "./run-import.ts";
 
 const config = (data: object) =>
@@ -101,6 +102,126 @@ test("excludes the control plane address from a range that contains it", () => {
   );
   expect(pools["global"]).toEqual({ addresses: ["10.0.0.16/28"], excluded: ["10.0.0.20/32"] });
   expect(pools["a"]).toEqual({ addresses: ["10.0.1.16/28"], namespaces: ["a"] });
+});
+
+const RANGE = config({ "range-global": "10.0.0.16-10.0.0.31" });
+const addresses = ["10.0.0.16-10.0.0.31"];
+const containing = (text: string) => expect.stringContaining(text);
+
+describe("the values of kube-vip's chart", () => {
+  const nodeSelector = { role: "edge" };
+  const flux = (spec: object, chart = "kube-vip") =>
+    object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "lb", { chart: { spec: { chart } }, ...spec });
+  const argo = (helm: object) =>
+    object("argoproj.io/v1alpha1", "Application", "lb", { sources: [{ chart: "kube-vip", helm }] });
+  const releases: [string, (values: object) => string][] = [
+    ["a HelmRelease", (values) => flux({ values })],
+    [
+      "a HelmChart",
+      (values) => object("helm.cattle.io/v1", "HelmChart", "lb", { chart: "kube-vip", valuesContent: dump(values) }),
+    ],
+    ["an Application's string", (values) => argo({ values: dump(values) })],
+    ["an Application's object", (valuesObject) => argo({ valuesObject })],
+  ];
+
+  test.each<[string, (values: object) => string]>([
+    ...releases,
+    ["a file", (values) => dump(values)],
+    ["a ConfigMap", (values) => config({ "values.yaml": dump(values) })],
+  ])("are read from %s", (_, wrap) => {
+    const values = { nodeSelector, config: { address: "10.0.0.17" }, env: { cp_enable: true, vip_interface: "eth1" } };
+    expect(runImport("kube-vip", RANGE, wrap(values)).pools).toEqual({
+      global: {
+        addresses,
+        excluded: ["10.0.0.17/32"],
+        l2: { interfaces: ["eth1"], nodeSelector: { matchLabels: nodeSelector } },
+      },
+    });
+  });
+
+  test.each(releases)("are recognised by the chart's name in %s", (_, wrap) => {
+    expect(runImport("kube-vip", RANGE, wrap({ nodeSelector })).pools["global"]).toHaveProperty("l2.nodeSelector");
+  });
+
+  test.each([
+    ["the cloud provider's", flux({ values: { nodeSelector } }, "kube-vip-cloud-provider")],
+    ["those of a release that serves no Services", flux({ values: { nodeSelector, env: { svc_enable: "false" } } })],
+    ["an unused config.address", flux({ values: { config: { address: "10.0.0.17" } } })],
+  ])("do not include %s", (_, content) => {
+    expect(runImport("kube-vip", RANGE, content).pools).toEqual({ global: { addresses } });
+  });
+
+  test.each([
+    [flux({ valuesFrom: [{ name: "a" }] }), "The values in spec.valuesFrom were not read"],
+    [argo({ parameters: [{ name: "env.bgp_enable" }] }), "The values in spec.sources[0].helm.parameters were not read"],
+    [flux({ values: { envValueFrom: { bgp_peers: {}, vip_nodename: {} } } }), "Takes bgp_peers from another object"],
+    [
+      daemonSet({ image: "kube-vip", env: [{ name: "address", valueFrom: {} }], envFrom: [{}] }),
+      "Takes address, envFrom from",
+    ],
+    [joinDocuments("env: { vip_arp: true }", "env: { svc_enable: true }"), "was read as a separate release"],
+  ])("get a warning if they are incomplete: %s", (content, note) => {
+    expect(runImport("kube-vip", RANGE, content).notes).toContainEqual(containing(note));
+  });
+});
+
+describe("BGP", () => {
+  const values = (env: object) =>
+    JSON.stringify({ env: { bgp_enable: "true", bgp_as: "65001", bgp_peers: "10.1.0.1:65002::false", ...env } });
+
+  test("becomes a bgp block and BGPPeers, without printing a password", () => {
+    const bgp_peers = "10.1.0.1:65002:hidden:false,[fd00::1]:65003::true:1179,unnumbered:eth1:65004";
+    const content = values({ bgp_peers, bgp_peeraddress: "10.1.0.2", bgp_hold_time: "15", vip_interface: "lo" });
+    const { pools, peers, yaml } = runImport("kube-vip", RANGE, content);
+    const shared = { localASN: 65001, holdSeconds: 15 };
+    expect(pools).toEqual({ global: { addresses, bgp: {} } });
+    expect(peers).toEqual({
+      "router-10-1-0-1": { ...shared, asn: 65002, addresses: ["10.1.0.1"], passwordSecret: "bgp-password" },
+      "router-fd00-1": { ...shared, asn: 65003, addresses: ["fd00::1"], port: 1179 },
+      "router-eth1": { ...shared, asn: 65004, interface: "eth1" },
+      "router-10-1-0-2": { ...shared, asn: 65000, addresses: ["10.1.0.2"] },
+    });
+    expect(yaml).not.toContain("hidden");
+  });
+
+  test("also announces the addresses that are in no range", () => {
+    const { pools, peers } = runImport(
+      "kube-vip",
+      values({}),
+      service("s", {}, "10.7.0.9", { loadBalancerIP: "10.7.0.9" }),
+    );
+    expect(pools).toEqual({ "kept-addresses": { addresses: ["10.7.0.9/32"], autoAssign: false, bgp: {} } });
+    expect(Object.keys(peers)).toEqual(["router-10-1-0-1"]);
+  });
+
+  test.each([
+    ["kube-vip keeps the session", values({ cp_enable: "true" }), "keeps its sessions for the control plane address"],
+    [
+      "instances differ",
+      joinDocuments(values({}), values({ bgp_as: "65009" })),
+      "another kube-vip has different settings",
+    ],
+    ["a peer is invalid", values({ bgp_peers: "10.1.0.1:hidden" }), "BGP peer 1 was not imported"],
+    [
+      "a routing daemon announces",
+      values({ bgp_enable: "false", vip_routingtable: "true" }),
+      "Leaves announcing to a routing daemon",
+    ],
+  ])("gets a bgp block and a warning, but no BGPPeer, if %s", (_, content, note) => {
+    const { pools, peers, notes, yaml } = runImport("kube-vip", RANGE, content);
+    expect([pools, peers]).toEqual([{ global: { addresses, bgp: {} } }, {}]);
+    expect(notes).toContainEqual(containing(note));
+    expect(yaml).not.toContain("hidden");
+  });
+
+  test.each([
+    [{ bgp_sourceif: "eth1" }, "bgp_sourceif"],
+    [{ bgp_peers: "10.1.0.1:65002::false:179::true;300;300;3" }, "the options after the port"],
+  ])("reports what a BGPPeer does not get from %j", (env, name) => {
+    expect(runImport("kube-vip", RANGE, values(env)).notes).toContainEqual(
+      containing(`BGPPeer router-10-1-0-1: Not imported: ${name}`),
+    );
+  });
 });
 
 describe("Services", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { joinDocuments, object, service } from "./objects.ts";
+import { joinDocuments, node, object, service } from "./objects.ts";
 import { runImport } from "./run-import.ts";
 
 const group = (name: string, spec: object) => object("purelb.io/v2", "ServiceGroup", name, spec);
@@ -48,12 +48,6 @@ describe("converts a ServiceGroup to an IPPool", () => {
       spec: { local: POOL, namespaces: ["a"], enforceNamespaces: true },
       becomes: { autoAssign: false, namespaces: ["a"] },
       note: /operator: NotIn, values: \[a\]/,
-    },
-    {
-      name: "handles routed addresses",
-      spec: { remote: { v4pools: [POOL] } },
-      becomes: {},
-      note: /PureLB announces this pool's addresses over BGP/,
     },
     {
       name: "handles allocation of one address from every range",
@@ -141,4 +135,51 @@ test("converts requests on Services to Berth's annotations, but not what PureLB 
   expect(notes).toContainEqual(
     expect.stringMatching(/^Service x\/classed: Berth does not handle loadBalancerClass "purelb\.io\/purelb"/),
   );
+});
+
+describe("routed groups", () => {
+  const v1 = (local: object) => object("purelb.io/v1", "ServiceGroup", "default", { local });
+  const FAR = { subnet: "10.8.0.0/24", pool: "10.8.0.16/28" };
+  const NODE = node("n1", "10.0.0.2");
+
+  test.each<[string, string, object, string]>([
+    ["a remote group", group("default", { remote: { v4pools: [FAR] } }), { bgp: {} }, "PureLB routes this group"],
+    [
+      "an aggregated subnet that is on no Node",
+      v1({ ...FAR, aggregation: "/32" }),
+      { bgp: {} },
+      "replace spec.bgp with spec.l2",
+    ],
+    [
+      "a subnet that may be on another interface",
+      v1(FAR),
+      { l2: {}, bgp: {} },
+      "remove spec.bgp instead, and otherwise spec.l2",
+    ],
+    [
+      "one of two subnets",
+      v1({ v4pools: [POOL, { ...FAR, aggregation: "/32" }] }),
+      { l2: {}, bgp: {} },
+      "No Node has an address in 10.8.0.0/24, so",
+    ],
+  ])("get a bgp block: %s", (_, content, announcement, note) => {
+    const { pools, notes } = runImport("purelb", content, NODE);
+    expect(pools).toEqual({ default: { addresses: expect.anything(), ...announcement } });
+    expect(notes.filter((text) => text.startsWith("IPPool"))).toEqual([
+      expect.stringContaining(note),
+      expect.stringContaining("no BGPPeer was imported"),
+    ]);
+  });
+
+  test("do not include a group whose subnet has a Node, however large it is", () => {
+    const { pools, notes } = runImport("purelb", v1({ ...FAR, subnet: "10.0.0.0/8", aggregation: "/32" }), NODE);
+    expect(pools).toEqual({ default: { addresses: [FAR.pool] } });
+    expect(notes.filter((text) => /IPPool default|routes/.test(text))).toEqual([]);
+  });
+
+  test("cannot be recognised without the Nodes, which gets a warning", () => {
+    expect(runImport("purelb", v1(FAR)).notes).toContainEqual(
+      expect.stringMatching(/subnet is on no node.*import the Nodes/),
+    );
+  });
 });

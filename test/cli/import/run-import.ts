@@ -1,11 +1,12 @@
 /**
- * Runs an import and returns its output. Every object is validated against its schema, and every IPPool also against
- * the model and the controller.
+ * Runs an import and returns its output. Every object is validated against its schema and the model, and every IPPool
+ * also against the controller.
  */
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
 import { compilePool, isFatal } from "../../../controller/pools/pool-config.ts";
+import { parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
@@ -33,7 +34,10 @@ export function runImport(product: Product, ...contents: readonly (string | Uint
   const pools = objects.filter((one) => one.kind === "IPPool");
   for (const pool of pools) expectValid(pool as unknown as Json);
   const peers = objects.filter((one) => one.kind === "BGPPeer");
-  for (const peer of peers) expect(violations(peerSchema, { ...peer })).toEqual([]);
+  for (const peer of peers) {
+    expect(violations(peerSchema, { ...peer })).toEqual([]);
+    expect(parseBGPPeer({ ...peer })).toBeDefined();
+  }
   const written = loadAll(yaml).flatMap((document) => document ?? []);
   expect(written).toEqual(problems.length === 0 ? [...pools, ...peers] : []);
   const patches = objects.flatMap((one) => (one.kind === "Service" ? [one] : []));

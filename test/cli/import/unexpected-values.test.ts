@@ -103,6 +103,10 @@ const samples: readonly { readonly product: Product; readonly texts: readonly st
         "allow-share-global": "true",
       }),
       service("s", { "kube-vip.io/loadbalancerIPs": "10.0.0.3" }, "10.0.0.3"),
+      JSON.stringify({
+        nodeSelector: { a: "b" },
+        env: { bgp_enable: "true", bgp_as: 1, bgp_peers: "10.1.0.1:2", bgp_hold_time: 9 },
+      }),
     ],
   },
   {
@@ -121,6 +125,9 @@ const samples: readonly { readonly product: Product; readonly texts: readonly st
         serviceSelector: { matchExpressions: [{ key: "a", operator: "In", values: ["b"] }] },
       }),
       service("s", { "lbipam.cilium.io/ips": "10.0.0.3", "lbipam.cilium.io/sharing-key": "k" }, "10.0.0.3"),
+      object("cilium.io/v2", "CiliumBGPAdvertisement", "a", {
+        advertisements: [{ advertisementType: "Service", service: { addresses: ["LoadBalancerIP"] }, selector: {} }],
+      }),
     ],
   },
 ];
