@@ -43,7 +43,9 @@ const HARMLESS_FIELDS = [
 /** Returns undefined if the file is not a single Kustomization, for example because it is invalid or one of Flux's. */
 export function parseKustomization(content: Uint8Array | string): Kustomization | undefined {
   const parsed = parseDocuments(decodeText(content).text, { bytes: 0 });
-  const [first, ...others] = parsed.ok ? parsed.value.values.filter((value) => value !== null) : [];
+  if (!parsed.ok) return undefined;
+  // An empty Kustomization lists no files.
+  const [first = {}, ...others] = parsed.value.values.filter((value) => value !== null);
   const raw = asObject(first);
   if (raw === undefined || others.length > 0) return undefined;
   if (asText(raw["apiVersion"])?.startsWith("kustomize.config.k8s.io/") === false) return undefined;

@@ -61,6 +61,10 @@ describe("a file that the Kustomization does not list", () => {
     expect(names).toEqual(["lan"]);
   });
 
+  test("is skipped if the Kustomization is empty", async () => {
+    expect((await importTree({ ...files, "app/kustomization.yaml": "" })).names).toEqual([]);
+  });
+
   test("is imported with a warning if the user names it", async () => {
     const { names, notes } = await importTree(files, ["app", "app/retired.yaml"]);
     expect(names).toEqual(["lan", "retired"]);
