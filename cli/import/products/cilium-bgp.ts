@@ -16,6 +16,8 @@ const PEER_CONFIG = "CiliumBGPPeerConfig";
 const ADVERTISEMENT = "CiliumBGPAdvertisement";
 /** The older API, which has peers and advertisements in one object. */
 const PEERING_POLICY = "CiliumBGPPeeringPolicy";
+/** The values of an advertisement's type, and of its types of Service address. */
+const ADVERTISED = ["PodCIDR", "CiliumPodIPPool", "Interface", "Service", "LoadBalancerIP", "ClusterIP", "ExternalIP"];
 export const BGP_KINDS = [
   CLUSTER_CONFIG,
   PEER_CONFIG,
@@ -37,11 +39,7 @@ export function readAdvertisedServices(report: Report, objects: readonly FoundOb
   const entries = ofKind(ADVERTISEMENT)
     .filter(isSent)
     .flatMap((object) => specItems(object, "advertisements"))
-    .filter(
-      ({ raw }) =>
-        raw["advertisementType"] === "Service" &&
-        readStrings(fields(raw["service"])["addresses"]).includes("LoadBalancerIP"),
-    );
+    .filter((entry) => advertisesLoadBalancers(report, entry));
   const routers = ofKind(PEERING_POLICY).flatMap((object) => specItems(object, "virtualRouters"));
   return [
     ...entries.flatMap(({ raw, at }) => readOptionalSelector(report, childLocation(at, "selector"), raw["selector"])),
@@ -62,6 +60,18 @@ export function bgpRulesFor(
     "Pools with spec.bgp.peers: [] stay announced by Cilium, and Berth only assigns their addresses. Keep Cilium's BGP objects, and give these Services no loadBalancerClass, or Cilium ignores them. No BGPPeer was created, because a router accepts one session from each node. To let Berth announce instead, remove the router from Cilium, which also ends its pod routes, create a BGPPeer, and set spec.bgp: {}";
   addNote(report, "", text);
   return { peers: [] };
+}
+
+function advertisesLoadBalancers(report: Report, { raw, at }: FoundObject): boolean {
+  const type = readString(raw["advertisementType"]) ?? "";
+  const addresses = readStrings(fields(raw["service"])["addresses"]);
+  for (const value of [type, ...addresses].filter((text) => !ADVERTISED.includes(text)))
+    addNote(
+      report,
+      at.object,
+      `${at.path} advertises the unknown type "${value}", which was ignored. Check the spelling`,
+    );
+  return type === "Service" && addresses.includes("LoadBalancerIP");
 }
 
 /** A peer refers to a peer config, which selects advertisements. A kind that is not in the input rules nothing out. */

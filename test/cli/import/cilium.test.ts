@@ -187,6 +187,15 @@ describe("BGP", () => {
     );
   });
 
+  test.each([{ advertisementType: "service" }, { service: { addresses: ["LoadBalancer"] } }])(
+    "gets a warning for the misspelt type in %j",
+    (entry) => {
+      expect(runImport("cilium", pool(), advertisement(entry)).notes).toContainEqual(
+        containing("spec.advertisements[0] advertises the unknown type"),
+      );
+    },
+  );
+
   test("has its kinds in the suggested command", () => {
     expect(runImport("cilium", policy()).problems).toEqual([
       expect.stringMatching(
