@@ -4,6 +4,7 @@ import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
+import type { StopCause } from "../protocol/cease.ts";
 import {
   noSourceAddress,
   SOURCE_ADDRESS_REMOVED,
@@ -11,14 +12,8 @@ import {
   withSourceAddress,
 } from "../protocol/failures.ts";
 import { encodeMessage, type Message } from "../protocol/messages.ts";
-import {
-  type SessionEffect,
-  type SessionInput,
-  type SessionState,
-  type StopCause,
-  sessionStatus,
-  stepSession,
-} from "../protocol/session.ts";
+import { type SessionState, sessionStatus, stepSession } from "../protocol/session.ts";
+import type { SessionEffect, SessionInput } from "../protocol/session-events.ts";
 import { SessionAddresses, type SessionAddressOptions } from "./interface-addresses.ts";
 import { announcedRoutes, messages, removeSessionMetrics, sessionDowns, sessionUp } from "./metrics.ts";
 import { TcpConnection } from "./tcp-connection.ts";

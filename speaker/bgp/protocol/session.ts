@@ -4,7 +4,7 @@
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { Routes, SessionConfig, SessionStatus } from "../engine.ts";
-import { CEASE_BFD_DOWN, ceaseFor, type StopCause } from "./cease.ts";
+import { CEASE_BFD_DOWN, ceaseFor } from "./cease.ts";
 import {
   BFD_DOWN,
   CLOSED_BY_ROUTER,
@@ -33,6 +33,7 @@ import {
 } from "./messages.ts";
 import { RETRY_MIN_MS, RetrySchedule, type SessionStart } from "./retry.ts";
 import { RouteTable } from "./route-table.ts";
+import type { SessionEffect, SessionInput } from "./session-events.ts";
 import { hasValidLengths } from "./updates.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -48,32 +49,6 @@ const ADDRESS_POLL_MS = 10_000;
 const KEEP_CAUSE_MS = 330_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const NO_ROUTES: ReadonlySet<string> = new Set();
-
-export type { StopCause };
-
-export type SessionInput =
-  | { readonly type: "routes"; readonly routes: Routes }
-  /** The connection is open. Also the response to "read-addresses". */
-  | { readonly type: "addresses"; readonly local: LocalAddresses }
-  /** The bytes need to stay valid only during the step. */
-  | { readonly type: "data"; readonly bytes: Uint8Array }
-  /** The kernel has accepted the messages of the last "send". */
-  | { readonly type: "written" }
-  | { readonly type: "closed"; readonly errorCode: string | undefined }
-  | { readonly type: "failed"; readonly failure: Failure }
-  | { readonly type: "probe-opened" }
-  /** The BFD session with the router was up and has failed. */
-  | { readonly type: "bfd-down" }
-  | { readonly type: "tick" }
-  | { readonly type: "stop"; readonly cause: StopCause };
-
-export type SessionEffect =
-  /** "probe" connects without the password, and sends nothing. */
-  | { readonly type: "connect" | "probe" | "read-addresses" }
-  | { readonly type: "send"; readonly messages: readonly Message[] }
-  /** The connection must cause no further input. */
-  | { readonly type: "close"; readonly notification: Message | undefined }
-  | { readonly type: "received"; readonly counts: ReadonlyMap<MessageType, number> };
 
 /** Times are monotonic milliseconds, or NEVER. */
 interface Connection {

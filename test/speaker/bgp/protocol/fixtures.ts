@@ -6,11 +6,11 @@ import type { Message } from "../../../../speaker/bgp/protocol/messages.ts";
 import type { SessionStart } from "../../../../speaker/bgp/protocol/retry.ts";
 import {
   createSession,
-  type SessionInput,
   type SessionState,
   sessionStatus,
   stepSession,
 } from "../../../../speaker/bgp/protocol/session.ts";
+import type { SessionInput } from "../../../../speaker/bgp/protocol/session-events.ts";
 import { read16 } from "../../../../speaker/sockets/bytes.ts";
 import { hex, toHex } from "../../layer2/packet/fixtures.ts";
 
