@@ -16,6 +16,7 @@ import { type SessionState, sessionStatus, stepSession } from "../protocol/sessi
 import type { SessionEffect, SessionInput } from "../protocol/session-events.ts";
 import { SessionAddresses, type SessionAddressOptions } from "./interface-addresses.ts";
 import { announcedRoutes, messages, removeSessionMetrics, sessionDowns, sessionUp } from "./metrics.ts";
+import { hasConnection } from "./socket-table.ts";
 import { TcpConnection } from "./tcp-connection.ts";
 
 /**
@@ -106,6 +107,9 @@ export class SessionRunner {
 
   #run(effect: SessionEffect): void {
     switch (effect.type) {
+      case "check":
+        void this.#check();
+        break;
       case "connect":
         this.#connect(this.config.password, () => {
           this.#connectionCount++;
@@ -133,6 +137,15 @@ export class SessionRunner {
       default:
         assertNever(effect);
     }
+  }
+
+  async #check(): Promise<void> {
+    const source = this.#addresses.selectSource(this.config)?.expected ?? "";
+    const isTaken = await hasConnection(source, this.config).catch((error) => {
+      this.#options.log.debug({ ...this.#labels, error }, "Failed to read the node's TCP connections");
+      return false;
+    });
+    this.#step({ type: "checked", isTaken });
   }
 
   #connect(password: string | undefined, onConnect: () => void): void {

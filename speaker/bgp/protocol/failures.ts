@@ -13,6 +13,7 @@ export const SESSION_DOWN_REASONS = [
   "RouterHasNoPassword",
   "TimeoutWithPassword",
   "ClosedByRouter",
+  "SessionConflict",
   "WrongASN",
   "Notification",
   "HoldTimerExpired",
@@ -40,6 +41,12 @@ export function withSourceAddress<T extends { readonly message: string }>(status
   if (source === "" || !status.message.includes(CHECK_NEIGHBOUR)) return status;
   return { ...status, message: `${status.message}; the node connects from ${source}` };
 }
+
+export const SESSION_CONFLICT: Failure = {
+  reason: "SessionConflict",
+  message:
+    "another BGP speaker on this node, such as Calico or Cilium, seems to peer with the router, so Berth backs off for up to five minutes; delete the BGPPeer and set bgp.peers: [] in the IPPool to leave BGP to that speaker, or connect from another address with spec.sourceInterface",
+};
 
 export const HOLD_TIMER_EXPIRED: Failure = {
   reason: "HoldTimerExpired",
@@ -111,6 +118,7 @@ export function protocolError(sent: Notification): Failure {
 
 export function notificationFailure({ localAsn }: SessionConfig, received: Notification): Failure {
   const key = `${received.code}/${received.subcode}`;
+  if (key === "6/7") return SESSION_CONFLICT;
   if (key === "2/2") {
     const message = `the router expects another AS than spec.localASN, which is ${localAsn}; correct one of them`;
     return { reason: "WrongASN", message };
@@ -141,7 +149,6 @@ const NAMES: Readonly<Record<string, string>> = {
   "6/4": "administrative reset",
   "6/5": "connection rejected",
   "6/6": "configuration change",
-  "6/7": "connection collision",
   "6/8": "out of resources",
   "6/10": "BFD down",
 };
@@ -155,7 +162,6 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "6/2": CHECK_NEIGHBOUR,
   "6/3": CHECK_NEIGHBOUR,
   "6/5": CHECK_NEIGHBOUR,
-  "6/7": "check that no other BGP speaker on this node peers with the router",
 };
 
 function nameOf({ code, subcode }: Notification): string {

@@ -1,5 +1,6 @@
 /** Decides when a BGP session connects. Times are monotonic milliseconds. */
 import type { Random } from "../../../lib/runtime/random.ts";
+import { CLOSED_BY_ROUTER, type Failure, SESSION_CONFLICT } from "./failures.ts";
 
 export const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 10_000;
@@ -14,6 +15,11 @@ const REOPEN_DELAY_MS = 500;
 const RESTART_RETRY_MS = 800;
 /** How long a router may reject connections after the node has closed a session. GoBGP takes up to 7 s. */
 const REOPEN_MS = 15_000;
+
+/** This many consecutive sessions that the router closes early and without a reason are a sign of another speaker. */
+const SHORT_SESSIONS = 3;
+const SHORT_SESSION_MS = 30_000;
+const CONFLICT_BACK_OFF_MAX_MS = 300_000;
 
 export interface SessionStart {
   readonly now: number;
@@ -53,5 +59,35 @@ export class RetrySchedule {
     const delayMs = this.#delayMs;
     this.#delayMs = Math.min(delayMs * 2, RETRY_MAX_MS);
     return now + delayMs * (1 - JITTER * this.#random());
+  }
+}
+
+/**
+ * Keeps the node from competing with another BGP speaker, usually the network plugin's. A router accepts one session
+ * from each address. If that one has graceful restart, a new connection replaces it (RFC 4724 section 4.2), and the
+ * node's End-of-RIB then removes its routes.
+ *
+ * After each sign of a conflict, the node stays away for as long as the conflict has lasted. It thus leaves the other
+ * speaker time to restart, but soon follows a predecessor whose connection was only slow to end.
+ */
+export class ConflictBackOff {
+  /** No connection may be opened before this time. */
+  until = Number.NEGATIVE_INFINITY;
+  #since: number | undefined;
+  #shortSessions = 0;
+
+  /** Returns the failure to report. For `upMs`, see `RetrySchedule.next`. */
+  onFailure(now: number, failure: Failure, upMs: number | undefined): Failure {
+    const isSuspect = failure === SESSION_CONFLICT || failure === CLOSED_BY_ROUTER;
+    if (!isSuspect || (upMs ?? 0) >= SHORT_SESSION_MS) {
+      this.#since = undefined;
+      this.#shortSessions = 0;
+      return failure;
+    }
+    if (failure === CLOSED_BY_ROUTER && upMs === undefined) return failure;
+    this.#since ??= now;
+    if (failure === CLOSED_BY_ROUTER && ++this.#shortSessions < SHORT_SESSIONS) return failure;
+    this.until = now + Math.min(now - this.#since, CONFLICT_BACK_OFF_MAX_MS);
+    return SESSION_CONFLICT;
   }
 }

@@ -7,6 +7,8 @@ import type { Message, MessageType } from "./messages.ts";
 
 export type SessionInput =
   | { readonly type: "routes"; readonly routes: Routes }
+  /** The response to "check": whether another process has a connection between the node's address and the router. */
+  | { readonly type: "checked"; readonly isTaken: boolean }
   /** The connection is open. Also the response to "read-addresses". */
   | { readonly type: "addresses"; readonly local: LocalAddresses }
   /** The bytes need to stay valid only during the step. */
@@ -23,7 +25,7 @@ export type SessionInput =
 
 export type SessionEffect =
   /** "probe" connects without the password, and sends nothing. */
-  | { readonly type: "connect" | "probe" | "read-addresses" }
+  | { readonly type: "check" | "connect" | "probe" | "read-addresses" }
   | { readonly type: "send"; readonly messages: readonly Message[] }
   /** The connection must cause no further input. */
   | { readonly type: "close"; readonly notification: Message | undefined }

@@ -14,6 +14,7 @@ import {
   notificationFailure,
   protocolError,
   ROUTER_HAS_NO_PASSWORD,
+  SESSION_CONFLICT,
   socketFailure,
   TIMEOUT_WITH_PASSWORD,
   wrongAsn,
@@ -31,7 +32,7 @@ import {
   type MessageType,
   type Notification,
 } from "./messages.ts";
-import { RETRY_MIN_MS, RetrySchedule, type SessionStart } from "./retry.ts";
+import { ConflictBackOff, RETRY_MIN_MS, RetrySchedule, type SessionStart } from "./retry.ts";
 import { RouteTable } from "./route-table.ts";
 import type { SessionEffect, SessionInput } from "./session-events.ts";
 import { hasValidLengths } from "./updates.ts";
@@ -76,10 +77,11 @@ export interface SessionState {
   routes: Routes;
   /** The Restart State bit of RFC 4724, which tells the router not to wait for this node's End-of-RIB. */
   hasRestarted: boolean;
-  phase: "idle" | "connecting" | "probing" | Connection;
+  phase: "idle" | "checking" | "connecting" | "probing" | Connection;
   /** When the phase ends: the next attempt, the connect timeout, or the hold timer. */
   deadline: number;
   readonly retries: RetrySchedule;
+  readonly conflict: ConflictBackOff;
   failure: Failure;
   keepFailureUntil: number;
   /** Consecutive connection attempts with a password that timed out. */
@@ -101,6 +103,7 @@ export function createSession(config: SessionConfig, start: SessionStart): Sessi
     phase: "idle",
     deadline: retries.firstAttemptAt,
     retries,
+    conflict: new ConflictBackOff(),
     failure: CONNECTING,
     keepFailureUntil: retries.reopenUntil,
     signedTimeouts: 0,
@@ -139,6 +142,9 @@ function applyInput(step: Step, input: SessionInput): void {
     case "routes":
       state.routes = input.routes;
       connection?.table?.setRoutes(input.routes);
+      break;
+    case "checked":
+      if (state.phase === "checking") endCheck(step, input.isTaken);
       break;
     case "addresses":
       if (state.phase === "connecting") sendOpen(step, input.local);
@@ -179,10 +185,11 @@ function runTimers(step: Step, connection: Connection | undefined): void {
   const { state, now, effects } = step;
   if (now >= state.deadline) {
     if (state.phase === "idle") {
-      state.phase = "connecting";
+      state.phase = "checking";
       state.deadline = now + CONNECT_TIMEOUT_MS;
-      effects.push({ type: "connect" });
-    } else if (state.phase === "connecting") onConnectTimeout(step);
+      effects.push({ type: "check" });
+    } else if (state.phase === "checking") endCheck(step, false);
+    else if (state.phase === "connecting") onConnectTimeout(step);
     else if (state.phase === "probing") endProbe(step, TIMEOUT_WITH_PASSWORD);
     else retry(step, HOLD_TIMER_EXPIRED, { code: 4, subcode: 0 });
     return;
@@ -195,6 +202,19 @@ function runTimers(step: Step, connection: Connection | undefined): void {
   if (now >= connection.readAddressesAt) {
     connection.readAddressesAt = now + ADDRESS_POLL_MS;
     effects.push({ type: "read-addresses" });
+  }
+}
+
+function endCheck(step: Step, isTaken: boolean): void {
+  const { state, now, effects } = step;
+  if (isTaken) retry(step, SESSION_CONFLICT);
+  else if (now < state.conflict.until) {
+    state.phase = "idle";
+    state.deadline = state.retries.next(now, undefined, false);
+  } else {
+    state.phase = "connecting";
+    state.deadline = now + CONNECT_TIMEOUT_MS;
+    effects.push({ type: "connect" });
   }
 }
 
@@ -330,16 +350,20 @@ function reject(step: Step, notification: Notification): void {
 }
 
 /** Closes the connection, and schedules the next attempt. */
-function retry(step: Step, failure: Failure, notification?: Notification): void {
+function retry(step: Step, cause: Failure, notification?: Notification): void {
   const { state, now } = step;
   const establishedAt = typeof state.phase === "string" ? undefined : state.phase.establishedAt;
+  const upMs = establishedAt === undefined ? undefined : now - establishedAt;
+  const failure = state.conflict.onFailure(now, cause, upMs);
   const isRejected = notification !== undefined || isFromRouter(failure);
   close(step, notification);
-  state.deadline = state.retries.next(now, establishedAt === undefined ? undefined : now - establishedAt, isRejected);
+  state.deadline = state.retries.next(now, upMs, isRejected);
   state.signedTimeouts = 0;
   if (failure === CLOSED_BY_ROUTER && now < state.keepFailureUntil) return;
+  // The connection that is in the way may be the one that the node has just closed.
+  if (failure === SESSION_CONFLICT && now < state.retries.reopenUntil) return;
   state.failure = failure;
-  state.keepFailureUntil = isRejected ? now + KEEP_CAUSE_MS : 0;
+  state.keepFailureUntil = isRejected || failure === SESSION_CONFLICT ? now + KEEP_CAUSE_MS : 0;
 }
 
 const isFromRouter = ({ reason }: Failure) => reason === "Notification" || reason === "WrongASN";

@@ -95,6 +95,8 @@ export class SimulatedSession {
   /** For each closed connection, its NOTIFICATION's body in hex, or "". */
   readonly closes: string[] = [];
   isRouterReading = true;
+  /** Whether the kernel lists another process's connection to the router. */
+  isTaken = false;
   local = LOCAL;
 
   constructor(
@@ -121,6 +123,7 @@ export class SimulatedSession {
       if (effect.type === "close") this.closes.push(toHex(effect.notification?.body ?? new Uint8Array()));
     }
     if (this.isRouterReading && effects.some(({ type }) => type === "send")) this.step({ type: "written" });
+    if (effects.some(({ type }) => type === "check")) this.step({ type: "checked", isTaken: this.isTaken });
     if (effects.some(({ type }) => type === "read-addresses")) this.step({ type: "addresses", local: this.local });
     return this;
   }

@@ -34,7 +34,14 @@ test("any bytes have the same effect however TCP splits them, and leave a short,
       reasons.add(whole.status.reason);
     }
   });
-  expect([...reasons].sort()).toEqual(["", "Connecting", "Notification", "ProtocolError", "WrongASN"]);
+  expect([...reasons].sort()).toEqual([
+    "",
+    "Connecting",
+    "Notification",
+    "ProtocolError",
+    "SessionConflict",
+    "WrongASN",
+  ]);
 });
 
 test("after any events, the status lists what the router has, and an idle session has sent all routes", () => {

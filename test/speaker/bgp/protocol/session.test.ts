@@ -170,6 +170,70 @@ describe("timers", () => {
   });
 });
 
+describe("another speaker on the node", () => {
+  const CONFLICT = { reason: "SessionConflict", message: expect.stringContaining("peers: []") };
+
+  /** Advances to the next connection, and returns the seconds that passed. */
+  function untilConnecting(session: SimulatedSession): number {
+    const start = session.now;
+    while (session.state.phase !== "connecting") session.attempt();
+    session.step({ type: "addresses", local: LOCAL });
+    return (session.now - start) / 1_000;
+  }
+
+  test("keeps its session, even through a restart of two minutes, and the node connects once it is gone", () => {
+    const session = new SimulatedSession([], {}, { hasRestarted: true });
+    for (const isTaken of [true, true, false, true]) {
+      session.isTaken = isTaken;
+      expect(session.advance(120_000).status).toMatchObject(CONFLICT);
+    }
+    expect(session.connectTimes).toEqual([]);
+    session.isTaken = false;
+    expect(Math.abs(untilConnecting(session) - 300)).toBeLessThanOrEqual(10);
+  });
+
+  test("is not assumed when the predecessor is slow to close its connection", () => {
+    const session = new SimulatedSession([], {}, { isReopened: true });
+    session.isTaken = true;
+    expect(session.advance(1_500).status.reason).toBe("Connecting");
+    session.isTaken = false;
+    expect(untilConnecting(session)).toBeLessThan(1);
+  });
+
+  test.each<[string, (session: SimulatedSession) => unknown]>([
+    ["collisions", (session) => session.receive(wireMessage(3, "0607"))],
+    ["short sessions", (session) => session.receive(routerOpen(), KEEPALIVE).advance(5_000).step(CLOSED)],
+  ])("is assumed after %s, and the delay grows to five minutes", (_, fail) => {
+    const session = new SimulatedSession();
+    const delays: number[] = [];
+    for (let count = 0; count < 12; count++) {
+      delays.push(untilConnecting(session));
+      fail(session);
+      if (count >= 2) expect(session.status).toMatchObject(CONFLICT);
+    }
+    expect(delays.slice(-2)).toEqual([300, 300]);
+    untilConnecting(session);
+    expect(session.step(CLOSED).status).toMatchObject(CONFLICT);
+  });
+
+  test.each<[string, number, (session: SimulatedSession) => unknown]>([
+    [
+      "restarts",
+      5_000,
+      (session) => session.step(CLOSED).attempt().step({ type: "closed", errorCode: "ECONNREFUSED" }),
+    ],
+    ["resets the session", 5_000, (session) => session.receive(wireMessage(3, "0604"))],
+    ["closes long sessions", 30_000, (session) => session.step(CLOSED)],
+  ])("is not assumed when the router %s again and again", (_, upMs, fail) => {
+    const session = new SimulatedSession();
+    for (let count = 0; count < 12; count++) {
+      expect(untilConnecting(session)).toBeLessThanOrEqual(10);
+      fail(session.receive(routerOpen({ holdSeconds: 0 }), KEEPALIVE).advance(upMs));
+      expect(session.status.reason).not.toBe("SessionConflict");
+    }
+  });
+});
+
 describe("the status", () => {
   test("stays the same while attempts time out or find no route", () => {
     const session = new SimulatedSession().advance(5_000);
