@@ -1,4 +1,5 @@
 /** The interface of the BGP engine: sessions and routes in, state out. The engine knows nothing about Kubernetes. */
+import type { Family } from "../../lib/address/ip.ts";
 import type { RouteAttributes } from "../../lib/model/bgp/attributes.ts";
 import type { BfdTimers } from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
@@ -45,6 +46,18 @@ export interface SessionStatus extends SessionReport {
   readonly announced: ReadonlySet<string>;
   /** The session is established, and has sent its initial routes. */
   readonly hasSentRoutes?: boolean;
+  /** While the session is established: the parts of `message`, by the family whose routes it cannot carry. */
+  readonly familyWarnings?: ReadonlyMap<Family, string>;
+}
+
+/** Removes the warnings about a family that another session with the same BGPPeer carries. */
+export function withoutCoveredWarnings(session: SessionStatus, all: readonly SessionStatus[]): SessionStatus {
+  const { familyWarnings, ...status } = session;
+  if (familyWarnings === undefined) return session;
+  const isCarried = (family: Family) =>
+    all.some((other) => other.peer === session.peer && other.familyWarnings?.has(family) === false);
+  const messages = [...familyWarnings].flatMap(([family, message]) => (isCarried(family) ? [] : message));
+  return { ...status, message: messages.join("; ") };
 }
 
 export interface BgpEngine {

@@ -197,9 +197,10 @@ export class SessionRunner {
     this.#setGauges();
     if (before.isEstablished && !isEstablished) sessionDowns.inc({ ...this.#labels, reason });
     if (!isSameState) {
-      const text = `BGP session is ${isEstablished ? "established" : "down"}`;
-      if (message === "") this.#options.log.info(this.#labels, text);
-      else this.#options.log.warn({ ...this.#labels, reason }, `${text}: ${message}`);
+      // A family that this session cannot carry is no problem if another one does.
+      if (isEstablished)
+        this.#options.log.info(this.#labels, `BGP session is established${message && `, but ${message}`}`);
+      else this.#options.log.warn({ ...this.#labels, reason }, `BGP session is down: ${message}`);
     }
     this.#options.onChange();
   }

@@ -6,7 +6,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
-import { type BgpEngine, needsReset, type SessionConfig, type SessionStatus, sessionKey } from "../engine.ts";
+import {
+  type BgpEngine,
+  needsReset,
+  type SessionConfig,
+  type SessionStatus,
+  sessionKey,
+  withoutCoveredWarnings,
+} from "../engine.ts";
 import type { StopCause } from "../protocol/cease.ts";
 import { createSession } from "../protocol/session.ts";
 import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
@@ -35,7 +42,8 @@ export function createBgpEngine(options: BgpEngineOptions): BgpEngine {
     pendingReport ??= setImmediate(() => {
       pendingReport = undefined;
       bfd.sync();
-      onChange([...runners].map(([key, { status }]) => bfd.annotate(key, status)));
+      const all = [...runners.values()].map(({ status }) => status);
+      onChange(all.map((status) => bfd.annotate(sessionKey(status), withoutCoveredWarnings(status, all))));
     });
   };
   const bfd = new BfdMonitor({ clock, log, onChange: scheduleReport });

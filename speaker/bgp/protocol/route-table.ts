@@ -34,7 +34,7 @@ export class RouteTable {
   /** The prefixes to announce or withdraw, oldest first. */
   readonly #pending = new Set<string>();
   #isEndOfRibSent = false;
-  #warning = "";
+  #warnings: ReadonlyMap<Family, string> = new Map();
 
   constructor(path: Omit<Path, "nextHop">, families: readonly Family[], nextHops: NextHops) {
     this.#path = path;
@@ -52,9 +52,9 @@ export class RouteTable {
     return this.#isEndOfRibSent;
   }
 
-  /** Why some of the routes cannot be announced, or "". */
-  get warning(): string {
-    return this.#warning;
+  /** For each family that has routes but cannot announce them, the reason. */
+  get warnings(): ReadonlyMap<Family, string> {
+    return this.#warnings;
   }
 
   setRoutes(routes: Routes): void {
@@ -68,8 +68,8 @@ export class RouteTable {
     }
     // Withdrawals come last, so that an address stays reachable while an aggregate replaces its host route.
     for (const prefix of this.#announced.keys()) if (!this.#wanted(prefix)) this.#pending.add(prefix);
-    const warnings = FAMILIES.filter((family) => blocked.has(family)).map((family) => this.#explain(family));
-    this.#warning = warnings.join("; ");
+    const families = FAMILIES.filter((family) => blocked.has(family));
+    this.#warnings = new Map(families.map((family) => [family, this.#explain(family)]));
   }
 
   setNextHops(nextHops: NextHops): void {

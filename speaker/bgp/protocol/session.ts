@@ -113,8 +113,17 @@ export function createSession(config: SessionConfig, start: SessionStart): Sessi
 export function sessionStatus({ config: { peer, address }, phase, failure }: SessionState): SessionStatus {
   if (typeof phase === "string" || phase.table === undefined || phase.establishedAt === undefined)
     return { peer, address, isEstablished: false, ...failure, announced: NO_ROUTES };
-  const { warning, announced, isEndOfRibSent } = phase.table;
-  return { peer, address, isEstablished: true, reason: "", message: warning, announced, hasSentRoutes: isEndOfRibSent };
+  const { warnings, announced, isEndOfRibSent } = phase.table;
+  return {
+    peer,
+    address,
+    isEstablished: true,
+    reason: "",
+    message: [...warnings.values()].join("; "),
+    familyWarnings: warnings,
+    announced,
+    hasSentRoutes: isEndOfRibSent,
+  };
 }
 
 /** Never throws, whatever the router sends. The caller must send a "tick" at `wakeAt`. */

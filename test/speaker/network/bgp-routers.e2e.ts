@@ -1,9 +1,20 @@
 /** The BGP engine against four routers. Each test has its own router and namespaces, and all run at once. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { ROUTER_KINDS } from "../../lab/addons/routers.ts";
+import { ROUTER_KINDS, routerConfig } from "../../lab/addons/routers.ts";
 import { manyAddresses, sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { eventually } from "./bgp-harness.ts";
-import { EBGP, ROUTER4, ROUTES, requireRoot, setUp, tearDown, VIP4, VIP6 } from "./bgp-peering.ts";
+import {
+  createLink,
+  EBGP,
+  ROUTER4,
+  ROUTES,
+  requireRoot,
+  setUp,
+  startRouter,
+  tearDown,
+  VIP4,
+  VIP6,
+} from "./bgp-peering.ts";
 
 jest.setTimeout(120_000);
 beforeAll(requireRoot);
@@ -178,4 +189,13 @@ test.concurrent("a router without capabilities gets IPv4 routes with AS4_PATH, a
   expect(await showRoute()).toContain("as_path: 4200000001");
   const message = expect.stringMatching(/^IPv6 routes are not announced/);
   await eventually(() => expect(engine.sessions).toMatchObject([{ announced: [VIP4], message }]));
+});
+
+test.concurrent("OpenBGPD's session for each family causes no warning", async () => {
+  const config = routerConfig("openbgpd", { ...EBGP, neighbours: ["192.0.2.1", "2001:db8::1"] });
+  const { startEngine } = await startRouter("openbgpd", config.replace(/announce .*/g, ""), createLink());
+  const engine = await startEngine();
+  engine.configure([sessionConfig(ROUTER4), sessionConfig("2001:db8::9")], [VIP4, VIP6]);
+  const expected = [VIP4, VIP6].map((address) => ({ announced: [address], message: "" }));
+  await eventually(() => expect(engine.sessions).toMatchObject(expected));
 });

@@ -43,7 +43,7 @@ export function wireMessage(type: number, body = ""): Uint8Array {
 }
 
 export const IPV4_UNICAST = "0104 00010001";
-const IPV6_UNICAST = "0104 00020001";
+export const IPV6_UNICAST = "0104 00020001";
 
 /** An OPEN from AS 64500 with the router ID 192.0.2.9. */
 export function routerOpen({ holdSeconds = 90, capabilities = `${IPV4_UNICAST} ${IPV6_UNICAST} 4104 0000fbf4` } = {}) {

@@ -1,8 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
+import { withoutCoveredWarnings } from "../../../../speaker/bgp/engine.ts";
 import { createEndOfRib } from "../../../../speaker/bgp/protocol/updates.ts";
 import { hex, toHex } from "../../layer2/packet/fixtures.ts";
 import {
   IPV4_UNICAST,
+  IPV6_UNICAST,
   ip,
   KEEPALIVE,
   LOCAL,
@@ -74,6 +76,15 @@ describe("routes", () => {
     expect(session.status.announced).toEqual(new Set([VIP4]));
     expect(session.sent.at(-1)).toEqual(createEndOfRib(4));
     expect(session.setRoutes([VIP4]).status.message).toBe("");
+  });
+
+  test("a family is not reported if another established session with the same BGPPeer carries it", () => {
+    const offering = (capabilities: string, peer = "tor") =>
+      new SimulatedSession([VIP4, VIP6], { peer }).establish(routerOpen({ capabilities })).status;
+    const [ipv4, ipv6] = [offering(IPV4_UNICAST), offering(IPV6_UNICAST)];
+    expect([ipv4, ipv6].map((one) => withoutCoveredWarnings(one, [ipv4, ipv6]).message)).toEqual(["", ""]);
+    for (const other of [offering(IPV4_UNICAST), offering(IPV6_UNICAST, "other"), new SimulatedSession().status])
+      expect(withoutCoveredWarnings(ipv4, [ipv4, other]).message).toMatch(/^IPv6 routes are not announced/);
   });
 
   test.each([
