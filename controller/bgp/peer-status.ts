@@ -1,5 +1,6 @@
 /** Derives the status of a BGPPeer from the speakers' reports. */
 import { type BGPPeer, parseBGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
+import type { SessionReport } from "../../lib/model/bgp/report.ts";
 import {
   conditionJson,
   type DesiredCondition,
@@ -142,7 +143,7 @@ function resetFailedCondition(node: string, down: readonly NodeSession[]): Desir
 
 function readyCondition(
   { nodeSelector }: BGPPeer,
-  established: readonly NodeSession[],
+  established: readonly (NodeSession & SessionReport)[],
   down: readonly NodeSession[],
 ): DesiredCondition {
   const type = "Ready";
@@ -153,9 +154,21 @@ function readyCondition(
   }
   const warnings = established.filter(({ message }) => message !== "");
   const suffix = warnings.length === 0 ? "" : `. Warning from ${describeSessions(warnings)}`;
-  if (down.length === 0)
-    return { type, status: "True", reason: "Established", message: `All sessions are established${suffix}` };
+  if (down.length === 0) {
+    const message = `All sessions are established${suffix}${describeGracefulRestart(established)}`;
+    return { type, status: "True", reason: "Established", message };
+  }
   return { type, status: "False", reason: "SessionDown", message: `Down from ${describeSessions(down)}${suffix}` };
+}
+
+/** Not a warning, because rolling updates cope with it. */
+function describeGracefulRestart(established: readonly SessionReport[]): string {
+  const routers = new Set(
+    established.flatMap(({ address, lacksGracefulRestart }) => (lacksGracefulRestart ? address : [])),
+  );
+  if (routers.size === 0) return "";
+  const names = joinWithLimit([...routers], MAX_PROBLEMS_PER_MESSAGE);
+  return `. Graceful restart is off on ${names}, so a speaker update briefly withdraws each node's routes in turn`;
 }
 
 /** Gives "n1, n2 to 10.0.0.1: MESSAGE; n3 to …", so that a problem that many nodes share is described once. */

@@ -20,6 +20,8 @@ export interface SessionReport {
   readonly message: string;
   /** Absent unless the BGPPeer has `bfd`. */
   readonly isBfdUp?: boolean | undefined;
+  /** True if the session is established, and the node offered graceful restart but the router did not. */
+  readonly lacksGracefulRestart?: boolean | undefined;
 }
 
 /** A node's part in resetting sessions one node at a time. All fields are absent while it has none. */
@@ -78,6 +80,7 @@ export function parseBgpReport(text: string | undefined, instance: string): BgpR
         reason: asText(session["reason"]) ?? "",
         message: asText(session["message"]) ?? "",
         isBfdUp: asBoolean(session["isBfdUp"]),
+        lacksGracefulRestart: asBoolean(session["lacksGracefulRestart"]),
       })),
     announced: parseAddressSet(texts(report["announced"])),
     resetRequest: asInteger(report["resetRequest"]),

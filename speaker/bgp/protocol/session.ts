@@ -65,6 +65,7 @@ interface Connection {
   /** Whether the node offers these two capabilities and, after the router's OPEN, whether both sides do. */
   hasExtendedNextHop: boolean;
   hasGracefulRestart: boolean;
+  lacksGracefulRestart?: true;
   /** Set by the router's OPEN. */
   table: RouteTable | undefined;
   /** Set by the router's first KEEPALIVE. */
@@ -123,6 +124,7 @@ export function sessionStatus({ config: { peer, address }, phase, failure }: Ses
     familyWarnings: warnings,
     announced,
     hasSentRoutes: isEndOfRibSent,
+    lacksGracefulRestart: phase.lacksGracefulRestart,
   };
 }
 
@@ -338,6 +340,7 @@ function acceptOpen(step: Step, connection: Connection, body: Uint8Array): void 
     const { holdSeconds, hasFourByteAsns, families } = open.value;
     const path = { localAsn: config.localAsn, isInternal, hasFourByteAsns };
     connection.hasExtendedNextHop &&= open.value.hasExtendedNextHop;
+    if (connection.hasGracefulRestart && !open.value.hasGracefulRestart) connection.lacksGracefulRestart = true;
     connection.hasGracefulRestart &&= open.value.hasGracefulRestart;
     connection.table = new RouteTable(path, families, nextHopsOf(connection.local, connection.hasExtendedNextHop));
     connection.table.setRoutes(routes);

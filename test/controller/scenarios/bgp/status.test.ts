@@ -35,6 +35,14 @@ describe("a BGPPeer", () => {
     ]);
   });
 
+  test("names a router without graceful restart, but stays Ready and emits no event", async () => {
+    const cluster = await announcingCluster();
+    for (const node of cluster.alive) cluster.report(node, { sessions: [{ ...UP, lacksGracefulRestart: true }] });
+    await cluster.run();
+    expect(cluster.ready()).toMatch(/^True Established: All .* established. Graceful restart is off on 192.0.2.1, so/);
+    expect(cluster.warnings).toEqual([]);
+  });
+
   test("says that it selects no node", async () => {
     const cluster = await announcingCluster();
     cluster.peer("rack", { nodeSelector: { matchLabels: { rack: "a" } } });

@@ -346,6 +346,15 @@ test("a restart is a shutdown unless both sides offer graceful restart", () => {
     expect(session.step({ type: "stop", cause: "restart" }).closes).toEqual([expect.stringMatching(/^0602/)]);
 });
 
+test("the status says that the router lacks graceful restart only if the node wants it", () => {
+  const sessions = [
+    new SimulatedSession().establish(),
+    new SimulatedSession().establish(GRACEFUL_OPEN),
+    new SimulatedSession([], { restartSeconds: 0 }).establish(),
+  ];
+  expect(sessions.map(({ status }) => status.lacksGracefulRestart)).toEqual([true, undefined, undefined]);
+});
+
 test("the Restart State bit is set only until the process's first session is established", () => {
   const session = new SimulatedSession([], {}, { hasRestarted: true });
   const restartField = () => /400a(....)/.exec(toHex(session.sent[0]?.body ?? hex("")))?.[1];
