@@ -63,24 +63,31 @@ export function parsePeerWithStatus(raw: Json): PeerWithStatus | undefined {
 }
 
 export interface PeerStatusPlan {
-  /** For a merge patch. */
-  readonly status: JsonObject;
+  /** For a merge patch. Undefined if the status is up to date. */
+  readonly status: JsonObject | undefined;
   /** The events for what has just gone wrong. */
   readonly warnings: readonly { readonly reason: string; readonly message: string }[];
+  /** All sessions that are down, of which the status lists only the first. */
+  readonly down: ReadonlySet<string>;
 }
 
-/** Returns undefined if the status is up to date. `nowText` is the current time in RFC 3339 format. */
+export interface PeerContext {
+  readonly speakers: readonly Speaker[];
+  readonly turn: ResetTurn | undefined;
+  /** The `down` of the last plan that this process carried out. */
+  readonly lastDown: ReadonlySet<string> | undefined;
+}
+
+/** `nowText` is the current time in RFC 3339 format. */
 export function planPeerStatus(
   peer: PeerWithStatus,
-  speakers: readonly Speaker[],
-  turn: ResetTurn | undefined,
+  { speakers, turn, lastDown }: PeerContext,
   nowText: string,
-): PeerStatusPlan | undefined {
+): PeerStatusPlan {
   const wasConnected = new Set(peer.connectedNodes.map(({ name }) => name));
-  const wasDown = (node: string, address?: string) =>
-    peer.status.downSessions.some((down) => down.node === node && (address ?? down.address) === down.address);
+  const wasListed = new Set(peer.status.downSessions.map(({ node }) => node));
   // A new leader must not bring back a node that its predecessor found dead: other nodes might withdraw in its favour.
-  const wasAlive = (node: string) => wasConnected.has(node) || wasDown(node) || node === turn?.node;
+  const wasAlive = (node: string) => wasConnected.has(node) || wasListed.has(node) || node === turn?.node;
   const trusted = speakers.filter(({ node, isConfirmed }) => isConfirmed || wasAlive(node));
   const sessions = trusted.flatMap(({ node, report }) =>
     (report?.sessions ?? [])
@@ -112,25 +119,36 @@ export function planPeerStatus(
   const ready = failed === undefined ? readyCondition(peer, established, down) : resetFailedCondition(failed, down);
   const isSame =
     JSON.stringify([status, connectedNodes, reset]) === JSON.stringify([peer.status, peer.connectedNodes, peer.reset]);
-  if (isSame && isConditionUpToDate(peer.conditions, ready)) return undefined;
   const condition = stampCondition(peer.conditions, ready, { nowText, observedGeneration: peer.meta.generation });
+  const patch = {
+    ...status,
+    connectedNodes,
+    reset: reset === undefined ? null : { node: reset.node, request: reset.request ?? null },
+    conditions: [conditionJson(condition)],
+  };
   // A speaker that has just started, or whose BGPPeer was edited, reports Connecting until its first attempt ends.
-  const lost = status.downSessions.filter(
-    ({ node, address, reason }) => wasConnected.has(node) && !wasDown(node, address) && reason !== "Connecting",
+  const lost = down.filter(
+    (session) => wasConnected.has(session.node) && session.reason !== "Connecting" && !wasDown(session, peer, lastDown),
   );
   const hasJustFailed = failed !== undefined && !peer.conditions.some(({ reason }) => reason === RESET_FAILED);
   return {
-    status: {
-      ...status,
-      connectedNodes,
-      reset: reset === undefined ? null : { node: reset.node, request: reset.request ?? null },
-      conditions: [conditionJson(condition)],
-    },
+    status: isSame && isConditionUpToDate(peer.conditions, ready) ? undefined : patch,
     warnings: [
       ...(lost.length === 0 ? [] : [{ reason: "SessionDown", message: `Session down from ${describeSessions(lost)}` }]),
       ...(hasJustFailed ? [{ reason: RESET_FAILED, message: ready.message }] : []),
     ],
+    down: new Set(down.map(keyOf)),
   };
+}
+
+const keyOf = ({ node, address }: NodeSession) => `${node} ${address}`;
+
+/** A new leader has only the status. It assumes that the sessions beyond a full list were down before. */
+function wasDown(session: NodeSession, peer: PeerWithStatus, lastDown: ReadonlySet<string> | undefined): boolean {
+  if (lastDown !== undefined) return lastDown.has(keyOf(session));
+  const last = peer.status.downSessions[DOWN_SESSIONS_MAX - 1];
+  const isBeyondList = last !== undefined && session.node >= last.node;
+  return isBeyondList || peer.status.downSessions.some((listed) => keyOf(listed) === keyOf(session));
 }
 
 function resetFailedCondition(node: string, down: readonly NodeSession[]): DesiredCondition {

@@ -62,6 +62,8 @@ export class BgpReconciler {
   readonly #unannounced = new Set<string>();
   /** When each status was last written, by `peer:NAME` or `vip:NAME`. Bounded by the number of those objects. */
   readonly #lastWriteMs = new Map<string, number>();
+  /** `PeerStatusPlan.down`, by `peer:NAME`. */
+  readonly #lastDown = new Map<string, ReadonlySet<string>>();
   /** `shared` is a fingerprint of what the statuses of all VirtualIPs depend on. */
   #lastScan: { readonly atMs: number; readonly speakers: readonly Speaker[]; readonly shared: string } | undefined;
   /** Undefined while BGP is not in use, or this process is not the leader. */
@@ -82,6 +84,7 @@ export class BgpReconciler {
   clear(): void {
     this.#addresses.clear();
     this.#lastWriteMs.clear();
+    this.#lastDown.clear();
     this.#reports = undefined;
     this.#lastScan = undefined;
     this.#unannounced.clear();
@@ -144,18 +147,22 @@ export class BgpReconciler {
     }
     if (peer === undefined) {
       this.#lastWriteMs.delete(key);
+      this.#lastDown.delete(key);
       return DONE;
     }
-    this.#turn = nextResetTurn(this.#turn, reports.speakers());
-    const plan = planPeerStatus(peer, reports.speakers(), this.#turn, nowText);
-    if (plan === undefined) return DONE;
+    const speakers = reports.speakers();
+    this.#turn = nextResetTurn(this.#turn, speakers);
+    const plan = planPeerStatus(peer, { speakers, turn: this.#turn, lastDown: this.#lastDown.get(key) }, nowText);
     const { meta } = peer;
-    const intervalMs = (JSON.stringify(plan.status).length * reports.speakers().length) / PEER_STATUS_BYTES_PER_MS;
-    const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
-    if (outcome.type !== "done") return outcome;
+    if (plan.status !== undefined) {
+      const intervalMs = (JSON.stringify(plan.status).length * speakers.length) / PEER_STATUS_BYTES_PER_MS;
+      const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
+      if (outcome.type !== "done") return outcome;
+    }
+    this.#lastDown.set(key, plan.down);
     for (const warning of plan.warnings)
       warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, action: "Announce", ...warning });
-    return outcome;
+    return DONE;
   }
 
   #startOrStopTracking(): void {

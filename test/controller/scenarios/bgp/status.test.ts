@@ -1,5 +1,6 @@
 /** The status of BGPPeers and VirtualIPs follows the speakers' reports. */
 import { describe, expect, test } from "@jest/globals";
+import type { SessionReport } from "../../../../lib/model/bgp/report.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
 import { must } from "../../objects.ts";
 import { ADDRESS, announcingCluster, type BgpCluster, DOWN, UP } from "./bgp-cluster.ts";
@@ -33,6 +34,24 @@ describe("a BGPPeer", () => {
     expect(cluster.warnings).toMatchObject([
       { kind: "BGPPeer", reason: "SessionDown", message: "Session down from n2 to 192.0.2.1: connection refused" },
     ]);
+  });
+
+  test("emits the right events although the status lists only 32 of the sessions that are down", async () => {
+    const cluster = await announcingCluster();
+    const nodes = Array.from({ length: 40 }, (_, index) => `m${10 + index}`);
+    const eventsAfter = async (changed: readonly string[], first: SessionReport, second: SessionReport) => {
+      const from = cluster.warnings.length;
+      cluster.renewLeases();
+      for (const node of changed) cluster.report(node, { sessions: [first, { ...second, address: "192.0.2.2" }] });
+      await cluster.run(3);
+      return cluster.warnings.slice(from).map(({ message }) => message);
+    };
+    await eventsAfter(nodes, UP, UP);
+    expect(await eventsAfter(nodes, DOWN, UP)).toEqual([expect.stringContaining("m13 and 36 more to 192.0.2.1")]);
+    expect(await eventsAfter(["m49"], DOWN, DOWN)).toEqual(["Session down from m49 to 192.0.2.2: connection refused"]);
+    expect(await eventsAfter(nodes.slice(0, 4), UP, UP)).toEqual([]);
+    cluster.restart();
+    expect(await eventsAfter(nodes.slice(4, 6), UP, UP)).toEqual([]);
   });
 
   test("names a router without graceful restart, but stays Ready and emits no event", async () => {
