@@ -7,7 +7,15 @@ import {
   isConditionUpToDate,
   stampCondition,
 } from "../../lib/model/conditions.ts";
-import { asInteger, asText, fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
+import {
+  asInteger,
+  asText,
+  fields,
+  items,
+  type Json,
+  type JsonObject,
+  nullBlockWarning,
+} from "../../lib/model/decode.ts";
 import { joinWithLimit, NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { Speaker } from "./reports.ts";
 
@@ -116,7 +124,9 @@ export function planPeerStatus(
     })),
   };
   const failed = trusted.find(({ report }) => report?.failedPeer === peer.meta.name)?.node;
-  const ready = failed === undefined ? readyCondition(peer, established, down) : resetFailedCondition(failed, down);
+  const health = failed === undefined ? readyCondition(peer, established, down) : resetFailedCondition(failed, down);
+  const nullBfd = peer.bfd === undefined ? nullBlockWarning(peer.meta, "bfd", "BFD") : undefined;
+  const ready = nullBfd === undefined ? health : { ...health, message: `${health.message}. ${nullBfd}` };
   const isSame =
     JSON.stringify([status, connectedNodes, reset]) === JSON.stringify([peer.status, peer.connectedNodes, peer.reset]);
   const condition = stampCondition(peer.conditions, ready, { nowText, observedGeneration: peer.meta.generation });
@@ -130,12 +140,14 @@ export function planPeerStatus(
   const lost = down.filter(
     (session) => wasConnected.has(session.node) && session.reason !== "Connecting" && !wasDown(session, peer, lastDown),
   );
+  const isNullBfdNew = nullBfd !== undefined && !peer.conditions.some(({ message }) => message.includes(nullBfd));
   const hasJustFailed = failed !== undefined && !peer.conditions.some(({ reason }) => reason === RESET_FAILED);
   return {
     status: isSame && isConditionUpToDate(peer.conditions, ready) ? undefined : patch,
     warnings: [
       ...(lost.length === 0 ? [] : [{ reason: "SessionDown", message: `Session down from ${describeSessions(lost)}` }]),
-      ...(hasJustFailed ? [{ reason: RESET_FAILED, message: ready.message }] : []),
+      ...(hasJustFailed ? [{ reason: RESET_FAILED, message: health.message }] : []),
+      ...(isNullBfdNew ? [{ reason: "NullBlock", message: nullBfd }] : []),
     ],
     down: new Set(down.map(keyOf)),
   };

@@ -12,7 +12,6 @@ import { ADDRESS, Harness, HEALTHY, nextUpdate } from "./speaker-harness.ts";
 const STEP_MS = 500;
 /** As long as GoBGP rejects a neighbor after a reset. */
 const CONNECT_MS = 7_000;
-const PEERS = "/apis/berth.dev/v1alpha1/bgppeers";
 export const ROUTER = "10.0.0.1";
 
 interface Session {
@@ -121,7 +120,7 @@ export class SimulatedCluster {
   }
 
   edit(spec: JsonObject, name = "tor"): void {
-    this.controller.api.call({ verb: "patch", path: `${PEERS}/${name}`, body: { spec }, patch: "merge" });
+    this.controller.patchPeer(name, { spec });
   }
 
   async setPassword(password: string): Promise<void> {

@@ -25,6 +25,10 @@ export class BgpCluster extends TestCluster {
     this.api.call({ verb: "create", path: PEERS, body: { metadata: { name }, spec: { asn: 65_000, ...spec } } });
   }
 
+  patchPeer(name: string, body: JsonObject): void {
+    this.api.call({ verb: "patch", path: `${PEERS}/${name}`, body, patch: "merge" });
+  }
+
   deletePeer(name: string): void {
     this.api.call({ verb: "delete", path: `${PEERS}/${name}` });
   }

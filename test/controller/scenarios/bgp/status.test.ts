@@ -54,6 +54,20 @@ describe("a BGPPeer", () => {
     expect(await eventsAfter(nodes.slice(4, 6), UP, UP)).toEqual([]);
   });
 
+  test("warns once about `bfd:` without braces, and no longer after BFD is turned on", async () => {
+    const cluster = await announcingCluster();
+    const applied = { "kubectl.kubernetes.io/last-applied-configuration": '{"spec":{"bfd":null}}' };
+    cluster.patchPeer("tor", { metadata: { annotations: applied } });
+    await cluster.run();
+    cluster.report("n3");
+    await cluster.run();
+    expect(cluster.ready()).toMatch(/^True Established: .*spec.bfd has no value, so BFD is off. Write "bfd: {}"/);
+    expect(cluster.warnings).toMatchObject([{ reason: "NullBlock" }]);
+    cluster.patchPeer("tor", { spec: { bfd: {} } });
+    await cluster.run();
+    expect(cluster.ready()).toBe("True Established: All sessions are established");
+  });
+
   test("names a router without graceful restart, but stays Ready and emits no event", async () => {
     const cluster = await announcingCluster();
     for (const node of cluster.alive) cluster.report(node, { sessions: [{ ...UP, lacksGracefulRestart: true }] });
