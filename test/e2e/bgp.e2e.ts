@@ -46,7 +46,7 @@ test("the example file has the page's objects", () => {
 test("every node has a session with each router, and kubectl shows it", async () => {
   for (const name of ["router", "bird"]) await network.untilPeerStatus(name, { sessions: "3/3" });
   const table = await berth.kubectl("get", "bgppeers");
-  expect(table).toMatch(/^router +64500 +10\.99\.0\.1 +3\/3 +True /m);
+  expect(table).toMatch(/^router +64500 +10\.99\.0\.1 +3\/3 +True +Established +\w+$/m);
   expect(table).toMatch(/^bird +64500 +10\.99\.0\.102 +3\/3 +True /m);
 });
 

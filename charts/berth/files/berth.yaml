@@ -39,10 +39,10 @@ spec:
         - { name: SESSIONS, type: string, jsonPath: .status.sessions, description: Established and total sessions }
         - { name: BFD, type: string, priority: 1, jsonPath: .status.bfd, description: BFD sessions that are up }
         - { name: READY, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status' }
-        - { name: MESSAGE, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message' }
+        - { name: REASON, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].reason' }
         - { name: AGE, type: date, jsonPath: .metadata.creationTimestamp }
         - { name: LOCAL ASN, type: integer, priority: 1, jsonPath: .spec.localASN }
-        - { name: REASON, type: string, priority: 1, jsonPath: '.status.conditions[?(@.type=="Ready")].reason' }
+        - { name: MESSAGE, type: string, priority: 1, jsonPath: '.status.conditions[?(@.type=="Ready")].message' }
       schema:
         openAPIV3Schema:
           type: object
