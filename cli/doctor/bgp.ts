@@ -1,16 +1,15 @@
 /** The checks of `kubectl berth doctor` for BGP pools and BGPPeers. */
 
-import { runs } from "../../controller/pools/interval-set.ts";
+import { findPoolSpace } from "../../controller/allocation/allocator.ts";
 import { describeSessions, listBgpReports, listSessions } from "../../controller/view/bgp.ts";
 import type { AddressRow } from "../../controller/view/status.ts";
-import { formatRange } from "../../lib/address/range.ts";
 import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { nullBlockWarning } from "../../lib/model/decode.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
 import { ignoredAttributeProblems, missingPeerProblems, unusedRouteProblems } from "../explain/bgp-routes.ts";
-import { listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
+import type { Snapshot } from "../snapshot.ts";
 import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;
@@ -25,7 +24,7 @@ export function checkBgpPools(snapshot: Snapshot, addresses: readonly AddressRow
     if (snapshot.bgpPeers === undefined) return skipped(`${subject}: BGP was not checked: ${BGP_PEERS_UNREAD}`);
     const problems = missingPeerProblems(snapshot, bgp);
     const warnings = [
-      ...(usesLayer2({ l2 }) ? [] : nodeSubnetProblems(snapshot, meta.name)),
+      ...nodeSubnetProblems(snapshot, meta.name),
       ...unusedRouteProblems(snapshot, bgp, sessions),
       ...ignoredAttributeProblems(snapshot, bgp),
     ];
@@ -38,21 +37,9 @@ export function checkBgpPools(snapshot: Snapshot, addresses: readonly AddressRow
   });
 }
 
-/** Hosts do not use the router for addresses in their own subnet, so they never see a BGP route to one. */
-function nodeSubnetProblems(snapshot: Snapshot, poolName: string): readonly string[] {
-  const pool = snapshot.context.allocations.allocator.pools.find(({ name }) => name === poolName);
-  const networks = listNodesWithSpeakers(snapshot)
-    .flatMap(({ speaker }) => speaker?.interfaces ?? [])
-    .flatMap((iface) => iface.networks);
-  const overlapping = ([4, 6] as const)
-    .flatMap((family) => runs(pool?.owned[family]).map((range) => ({ family, ...range })))
-    .filter(({ family, first, last }) =>
-      networks.some((network) => network.family === family && network.first <= last && first <= network.last),
-    );
-  if (overlapping.length === 0) return [];
-  return [
-    `${joinWithLimit(overlapping.map(formatRange), MAX_NAMES_PER_MESSAGE)} overlaps a node's subnet. Hosts there use ARP or NDP instead of the router, and get no reply. Add l2: {} to the IPPool's spec, or use another subnet`,
-  ];
+function nodeSubnetProblems({ context }: Snapshot, poolName: string): readonly string[] {
+  const problems = findPoolSpace(context.allocations.allocator, poolName)?.pool.problems ?? [];
+  return problems.filter(({ reason }) => reason === "NodeSubnetOverlap").map(({ message }) => message);
 }
 
 /** Counts each BGPPeer's sessions, unless one is down, which is among the problems of `status`. */
