@@ -146,7 +146,7 @@ describe("endpoints", () => {
       meta: { ...meta("web-1", 1), namespace: "default" },
       service: "web",
       isPlaceholder: false,
-    addressType,
+      addressType,
       endpoints: endpoints.map(([nodeName, ready, serving, terminating]) => ({
         nodeName,
         ready,
