@@ -15,6 +15,7 @@ import { cacheDir, dataDir, nodePaths, sourceDir } from "../paths.ts";
 import { type LabNode, podCidrs } from "../plan.ts";
 import { cachedDirectory } from "../toolchain/cache.ts";
 import { goDependency, goProgram } from "../toolchain/toolchain.ts";
+import { handOverPodRoutes } from "./pod-routes.ts";
 
 /** 1500 minus the headers of VXLAN over IPv6. */
 const POD_MTU = 1430;
@@ -45,12 +46,8 @@ export async function startFlannel(lab: Lab, flanneld: string): Promise<void> {
 }
 
 async function startOnNode(lab: Lab, node: LabNode, flanneld: string): Promise<void> {
-  const remoteSubnets = lab.nodes.filter((other) => other !== node).flatMap((one) => [one.podCidr4, one.podCidr6]);
-  const ipRoute = (...args: string[]) => runOrThrow(["ip", "-n", node.namespace, "route", ...args]);
-  for (const subnet of remoteSubnets) await ipRoute("delete", subnet);
+  const remoteSubnets = await handOverPodRoutes(lab, node);
   await writeFile(join(nodePaths(node.name).cniDir, "10-lab.conflist"), podNetwork(node, POD_MTU));
-  const spec = { podCIDR: node.podCidr4, podCIDRs: [node.podCidr4, node.podCidr6] };
-  await runOrThrow([lab.kubectlPath, "patch", "node", node.name, "--patch", JSON.stringify({ spec })]);
 
   const name = `flanneld-${node.name}`;
   const argv = inNodeMounts(node.name, [
@@ -59,7 +56,7 @@ async function startOnNode(lab: Lab, node: LabNode, flanneld: string): Promise<v
   ]);
   lab.addProgram({ name, namespace: node.namespace, argv });
   const usesOverlay = async () => {
-    const routes = await ipRoute("show", "table", "all");
+    const routes = await runOrThrow(["ip", "-n", node.namespace, "route", "show", "table", "all"]);
     return remoteSubnets.every((subnet) => new RegExp(`^${subnet} .*dev flannel`, "m").test(routes)) || undefined;
   };
   await waitFor(`routes through flannel (see ${logPath(name)})`, usesOverlay, { timeoutMs: 120_000, everyMs: 500 });
