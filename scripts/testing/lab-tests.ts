@@ -130,7 +130,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
 /**
  * Run only by `make test-all`. mass-500 uses 500 addresses, which are too many for two slow cores. The other tests
  * first have to compile third-party software. On two cores that takes ten minutes for each of the oldest and newest
- * supported Kubernetes versions, seven for Traefik (ingress), three for MetalLB (migration) and two for flannel.
+ * supported Kubernetes versions, seven for Traefik (ingress), three for MetalLB (migration), two for flannel and
+ * twenty for Cilium.
  */
 export const RELEASE_TESTS = [
   "matrix/mass-500",
@@ -139,6 +140,9 @@ export const RELEASE_TESTS = [
   "migration-bgp",
   "flannel/smoke",
   "flannel/matrix/cable",
+  "cilium/cilium",
+  "cilium/matrix/cable",
+  "cilium/matrix/dead-node/marked/holder",
   "1.31/crds",
   "1.31/smoke",
   "1.37/crds",

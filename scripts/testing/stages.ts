@@ -96,6 +96,7 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
 const LAB_VARIANTS: Readonly<Record<string, string>> = {
   iptables: "BERTH_LAB_PROXY=iptables",
   flannel: "BERTH_LAB_NETWORK=flannel",
+  cilium: "BERTH_LAB_NETWORK=cilium",
   "1.31": "BERTH_LAB_KUBERNETES=1.31",
   "1.37": "BERTH_LAB_KUBERNETES=1.37",
 };

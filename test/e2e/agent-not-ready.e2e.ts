@@ -1,4 +1,4 @@
-/** Sets the taint with which Cilium's operator marks a node whose agent is not ready. The lab does not run Cilium. */
+/** Sets the taint with which Cilium's operator marks a node whose agent is not ready. cilium.e2e.ts stops a real agent. */
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { AGENT_NOT_READY_TAINT } from "../../lib/model/node.ts";
 import { type SharedLab, withLab } from "../lab/shared.ts";

@@ -1,6 +1,7 @@
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { prepareCilium, startCilium } from "./addons/cilium.ts";
 import { flannelProgram, startFlannel } from "./addons/flannel.ts";
-import { stopLab } from "./lab.ts";
+import { type Lab, stopLab } from "./lab.ts";
 import { kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
 import { ownershipOf, readState } from "./state.ts";
@@ -32,14 +33,25 @@ async function endForgottenLab(): Promise<void> {
   await stopLab();
 }
 
+/** Builds the pod network that BERTH_LAB_NETWORK names, and returns the function that starts it. */
+async function preparePodNetwork(): Promise<((lab: Lab) => Promise<void>) | undefined> {
+  const network = envChoice("BERTH_LAB_NETWORK", ["routes", "flannel", "cilium"]);
+  if (network === "flannel") {
+    const flanneld = await flannelProgram();
+    return (lab) => startFlannel(lab, flanneld);
+  }
+  if (network !== "cilium") return undefined;
+  const cilium = await prepareCilium();
+  return (lab) => startCilium(lab, cilium);
+}
+
 /** jest globalSetup of the e2e tests: one lab for all files. */
 export default async function setup(): Promise<void> {
   await endForgottenLab();
-  const flanneld =
-    envChoice("BERTH_LAB_NETWORK", ["routes", "flannel"]) === "flannel" ? await flannelProgram() : undefined;
+  const startPodNetwork = await preparePodNetwork();
   jestGlobals.berthLab = await withLab({
     proxyMode: envChoice("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
     kubernetes: envChoice("BERTH_LAB_KUBERNETES", kubernetesVersions),
   });
-  if (flanneld !== undefined) await startFlannel(jestGlobals.berthLab.lab, flanneld);
+  await startPodNetwork?.(jestGlobals.berthLab.lab);
 }

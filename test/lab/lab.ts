@@ -257,7 +257,7 @@ export class Lab {
   startProgram(name: string): void {
     restartProgram(name, this.#state.cgroups.recordRoot);
   }
-  /** Kills a node's kubelet, kube-proxy and containerd at the same time. Its containers keep running. */
+  /** Kills a node's kubelet, kube-proxy or Cilium agent, and containerd at the same time. Its containers keep running. */
   killNodePrograms(name: string): Promise<void> {
     return killNodePrograms(this.node(name).name);
   }

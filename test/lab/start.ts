@@ -103,12 +103,11 @@ async function waitForContainerd({ name }: { readonly name: string }): Promise<v
   });
 }
 
-/** The daemons that turn a network namespace into a node, in start order. */
-const nodeProgramNames = (node: string): readonly string[] => [
-  `containerd-${node}`,
-  `kube-proxy-${node}`,
-  `kubelet-${node}`,
-];
+/** The daemons that turn a network namespace into a node, in start order. It has either kube-proxy or Cilium. */
+const nodeProgramNames = (node: string): readonly string[] =>
+  ["containerd", "kube-proxy", "cilium", "kubelet"]
+    .map((daemon) => `${daemon}-${node}`)
+    .filter((name) => programNames().includes(name));
 
 /** Kills all daemons of a node at once, as in a crash. Its containers keep running. */
 export async function killNodePrograms(node: string): Promise<void> {

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { logDir, programsDir } from "../paths.ts";
@@ -87,6 +87,12 @@ export async function stopProgram(name: string, stopSignal: NodeJS.Signals = "SI
     signal(process, "SIGKILL");
     await waitFor(`${name} to be killed`, gone, { timeoutMs: 5000, everyMs: 20 });
   }
+}
+
+/** Stops a program for good, so that it neither counts as dead nor restarts with its node. */
+export async function removeProgram(name: string): Promise<void> {
+  await stopProgram(name);
+  rmSync(recordPath(name));
 }
 
 /** Restarts a program with its original command. Does nothing if it is running. */

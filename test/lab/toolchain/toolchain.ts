@@ -25,6 +25,8 @@ interface Module {
   readonly ldflags: string;
   /** The package to pass to `go build`. "tool" means the program that go.mod's tool directive names. */
   readonly program: string;
+  /** Further flags for `go build`. */
+  readonly flags?: readonly string[];
 }
 
 const releases: Readonly<Record<KubernetesVersion, string>> = {
@@ -55,8 +57,8 @@ const toolsModule: Module = {
 const buildEnvironment = { ...process.env, CGO_ENABLED: "0", GOGC: "400", GOWORK: "off" };
 
 /** The cache key of a build, which covers every input that affects its output. */
-export function buildKey(files: ReadonlyMap<string, Uint8Array>, goVersion: string, ldflags: string): string {
-  const hash = createHash("sha256").update(JSON.stringify([goVersion, ldflags]));
+export function buildKey(files: ReadonlyMap<string, Uint8Array>, goVersion: string, flags: string): string {
+  const hash = createHash("sha256").update(JSON.stringify([goVersion, flags]));
   for (const name of [...files.keys()].sort()) {
     const content = files.get(name) ?? new Uint8Array();
     hash.update(JSON.stringify([name, content.length])).update(content);
@@ -84,7 +86,8 @@ async function goVersion(): Promise<string> {
 }
 
 function cachePath(module: Module, version: string): string {
-  return join(cacheDir(), buildKey(sourcesOf(module), version, module.ldflags), module.output);
+  const flags = [module.ldflags, ...(module.flags ?? [])].join(" ");
+  return join(cacheDir(), buildKey(sourcesOf(module), version, flags), module.output);
 }
 
 /** Builds a Go module unless it is cached, and returns the binary's path. */
@@ -138,6 +141,7 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
     dependencies,
     "-v",
     "-trimpath",
+    ...(module.flags ?? []),
     "-ldflags",
     module.ldflags,
     "-o",
@@ -158,8 +162,14 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
 }
 
 /** Builds a program of the Go module in a directory unless it is cached, and returns its path. */
-export async function goProgram(directory: string, output: string, say: LogProgress, program = "."): Promise<string> {
-  return build({ ...toolsModule, directory, output, program }, await goVersion(), say);
+export async function goProgram(
+  directory: string,
+  output: string,
+  say: LogProgress,
+  program = ".",
+  flags: readonly string[] = [],
+): Promise<string> {
+  return build({ ...toolsModule, directory, output, program, flags }, await goVersion(), say);
 }
 
 /** Returns the source directory and version of a dependency of the Go module in `directory`. */
