@@ -58,8 +58,10 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
    */
   helm: 330,
   "helm-bgp": 170,
+  "helm-dead-node": 300,
   "helm-install": 460,
   "helm-upgrade": 550,
+  "helm-values": 65,
   interfaces: 170,
   /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,
@@ -92,7 +94,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** VLANs, bonds and IPVS on a User Mode Linux kernel. */
   "tests/guest": 360,
   /** The chart as Helm renders it. */
-  "tests/deploy/chart": 40,
+  "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */
   "tests/scripts/release": 160,
   monitoring: 90,
