@@ -79,7 +79,7 @@ function announcedCondition(
   }
   if (!connectedPeers.some((peer) => names.includes(peer))) {
     const cause = `no session to BGPPeer ${joinWithLimit(names.toSorted(), MAX_NAMES)} is established`;
-    return notAnnounced("NoSession", `${cause}. To see why, run kubectl get bgpp`);
+    return notAnnounced("NoSession", `${cause}. To see why, run kubectl get bgpp -o wide`);
   }
   const hasSelector = rules.routes?.some(({ nodeSelector }) => nodeSelector !== undefined) === true;
   const selectors = hasSelector ? `that bgp.routes of IPPool "${pool}" selects a connected node, ` : "";
