@@ -1,5 +1,5 @@
 /** Debian's FRR, BIRD, GoBGP and OpenBGPD as BGP routers in a network namespace. They need root, but not the lab. */
-import { inNamespace } from "../host/run.ts";
+import { inNamespace, runOrThrow } from "../host/run.ts";
 import { Spawned } from "../network/spawned.ts";
 import { unpackedPackages } from "../toolchain/packages.ts";
 import { bird } from "./routers/bird.ts";
@@ -57,7 +57,12 @@ export class Router {
 
   /** Runs a command of the router's command line client, and returns its output. */
   command(text: string): Promise<string> {
-    return DRIVERS[this.kind].command(this.#installation, text);
+    return runOrThrow(this.commandLine(text));
+  }
+
+  /** For a command that keeps running. */
+  commandLine(text: string): string[] {
+    return DRIVERS[this.kind].client(this.#installation, text);
   }
 
   /** The routes that FRR or BIRD has put into the kernel, or all paths in the table of GoBGP or OpenBGPD. */

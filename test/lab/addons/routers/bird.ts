@@ -29,10 +29,9 @@ ${neighbours.map(protocol).join("")}
     const flags = ["-f", "-c", file, "-s", installation.path("bird.ctl")];
     await runOrThrow(installation.program("usr/sbin/bird", "-p", ...flags));
     await installation.startDaemon(installation.program("usr/sbin/bird", ...flags), "bird.ctl");
-    await bird.command(installation, "show status");
+    await runOrThrow(bird.client(installation, "show status"));
   },
 
-  command: (installation, text) =>
-    runOrThrow(installation.program("usr/sbin/birdcl", "-s", installation.path("bird.ctl"), text)),
+  client: (installation, text) => installation.program("usr/sbin/birdcl", "-s", installation.path("bird.ctl"), text),
   routes: (installation) => installation.kernelRoutes(KERNEL_PROTOCOL),
 };

@@ -10,8 +10,8 @@ function program(installation: Installation, path: string, ...args: readonly str
   return installation.withMounts(MOUNTS, installation.program(path, "--vty_socket", installation.directory, ...args));
 }
 
-function vtysh(installation: Installation, ...args: readonly string[]): Promise<string> {
-  return runOrThrow(program(installation, "usr/bin/vtysh", "--config_dir", installation.directory, ...args));
+function vtysh(installation: Installation, ...args: readonly string[]): string[] {
+  return program(installation, "usr/bin/vtysh", "--config_dir", installation.directory, ...args);
 }
 
 export const frr: RouterDriver = {
@@ -39,10 +39,10 @@ router bgp ${asn}
       const files = ["-i", installation.path(`${name}.pid`), "-z", installation.path("zserv.api")];
       await installation.startDaemon(program(installation, `usr/lib/frr/${name}`, ...flags, ...files), `${name}.vty`);
     }
-    await vtysh(installation, "-f", installation.write("frr.conf", config));
-    await vtysh(installation, "-c", "configure\nrouter bgp\nbgp log-neighbor-changes");
+    await runOrThrow(vtysh(installation, "-f", installation.write("frr.conf", config)));
+    await runOrThrow(vtysh(installation, "-c", "configure\nrouter bgp\nbgp log-neighbor-changes"));
   },
 
-  command: (installation, text) => vtysh(installation, "-c", text),
+  client: (installation, text) => vtysh(installation, "-c", text),
   routes: (installation) => installation.kernelRoutes(KERNEL_PROTOCOL),
 };

@@ -36,12 +36,12 @@ ${statements.join("\n")}${family("ipv4")}${family("ipv6")}`;
     });
   },
 
-  command: (installation, text) =>
-    runOrThrow(installation.program("usr/bin/gobgp", "--target", socketUrl(installation), ...text.split(" "))),
+  client: (installation, text) =>
+    installation.program("usr/bin/gobgp", "--target", socketUrl(installation), ...text.split(" ")),
 
   async routes(installation) {
     const tables = await Promise.all(
-      ["ipv4", "ipv6"].map((family) => gobgp.command(installation, `--json global rib -a ${family}`)),
+      ["ipv4", "ipv6"].map((family) => runOrThrow(gobgp.client(installation, `--json global rib -a ${family}`))),
     );
     const entries = tables.flatMap((table) => Object.entries(JSON.parse(table) as Record<string, Path[]>));
     const nextHopOf = ({ attrs }: Path) => attrs.find(({ nexthop }) => nexthop !== undefined)?.nexthop ?? "";

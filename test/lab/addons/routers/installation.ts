@@ -27,7 +27,8 @@ export interface RouterDriver {
   /** @param statements Added to each neighbour. */
   config(peering: Peering, statements: readonly string[]): string;
   start(installation: Installation, config: string): Promise<void>;
-  command(installation: Installation, text: string): Promise<string>;
+  /** The command line that gives a command to the router's client. */
+  client(installation: Installation, text: string): string[];
   routes(installation: Installation): Promise<NextHopsByPrefix>;
 }
 

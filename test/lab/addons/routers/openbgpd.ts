@@ -1,4 +1,4 @@
-/** OpenBGPD, which puts only the best path into the kernel. A command is the arguments of bgpctl. */
+/** OpenBGPD, whose Debian build puts no routes into the kernel. A command is the arguments of bgpctl. */
 import { runOrThrow } from "../../host/run.ts";
 import { groupPaths, type RouterDriver } from "./installation.ts";
 
@@ -29,17 +29,17 @@ export const openbgpd: RouterDriver = {
 
   async start(installation, config) {
     installation.write("passwd", USERS);
-    const file = installation.write("bgpd.conf", `socket "${installation.path("bgpd.sock")}"\n${config}`);
+    const file = installation.write("bgpd.conf", `socket "${installation.path("bgpd.sock")}"\nlog updates\n${config}`);
     const argv = installation.withMounts(MOUNTS, installation.program("usr/sbin/bgpd", "-d", "-v", "-f", file));
     await installation.startDaemon(argv, "bgpd.sock");
-    await openbgpd.command(installation, "show summary");
+    await runOrThrow(openbgpd.client(installation, "show summary"));
   },
 
-  command: (installation, text) =>
-    runOrThrow(installation.program("usr/sbin/bgpctl", "-s", installation.path("bgpd.sock"), ...text.split(" "))),
+  client: (installation, text) =>
+    installation.program("usr/sbin/bgpctl", "-s", installation.path("bgpd.sock"), ...text.split(" ")),
 
   async routes(installation) {
-    const { rib = [] } = JSON.parse(await openbgpd.command(installation, "-j show rib")) as { rib?: Path[] };
+    const { rib = [] } = JSON.parse(await runOrThrow(openbgpd.client(installation, "-j show rib"))) as { rib?: Path[] };
     return groupPaths(rib.map((path) => [path.prefix, path.exit_nexthop]));
   },
 };
