@@ -111,13 +111,15 @@ export async function addService(fixture: BgpFixture): Promise<void> {
   await fixture.berth.kubectl("delete", "service", "added");
 }
 
-/** Changes the hold time of BIRD's sessions and changes it back. Each step must reset them, but not FRR's. */
+/** Changes the source interface of BIRD's sessions and changes it back. Each step must reset them, but not FRR's. */
 export async function editOtherPeer(fixture: BgpFixture): Promise<void> {
   const [, { router: bird }] = fixture.routers;
-  for (const holdSeconds of [12, null]) {
+  for (const sourceInterface of ["eth0", null]) {
     const drops = bird.sessionDrops + fixture.lab.nodes.length;
-    await patchSpec(fixture, "bgpp/bird", { holdSeconds });
-    await fixture.lab.waitFor("BIRD's sessions to be reset", () => bird.sessionDrops >= drops || undefined);
+    await patchSpec(fixture, "bgpp/bird", { sourceInterface });
+    await fixture.lab.waitFor("BIRD's sessions to be reset", () => bird.sessionDrops >= drops || undefined, {
+      timeoutMs: 90_000,
+    });
     await fixture.untilConverged();
   }
 }

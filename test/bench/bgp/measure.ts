@@ -14,6 +14,7 @@ import {
   updateSpeakers,
 } from "./disruption.ts";
 import { type BgpFigure, BgpFixture, type PeerSpec } from "./fixture.ts";
+import { measureOutages, outageNames } from "./outage.ts";
 import { berthProduct, metallbProduct, type Product } from "./products.ts";
 import { createClientSegment, type MonitoredRouter, startRouter } from "./routers.ts";
 
@@ -70,7 +71,9 @@ const METALLB_FIGURES: readonly BgpFigure[] = [
   { name: "bgp/metallb/routes", unit: "ms", measure: measureManyRoutes },
 ];
 
-export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES].map(({ name }) => name);
+export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES]
+  .map(({ name }) => name)
+  .concat(outageNames);
 
 async function measureProduct(product: Product, figures: readonly BgpFigure[]): Promise<void> {
   if (figures.length === 0) return;
@@ -98,4 +101,5 @@ export async function measureBgp(chosen: ReadonlySet<string>): Promise<void> {
   const isChosen = ({ name }: BgpFigure) => chosen.has(name);
   await measureProduct(berthProduct, BERTH_FIGURES.filter(isChosen));
   await measureProduct(metallbProduct, METALLB_FIGURES.filter(isChosen));
+  await measureOutages(chosen);
 }

@@ -1,5 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
-import { longestMissingMs, parseRouteChange } from "./route-changes.ts";
+import {
+  createOpenbgpdParser,
+  longestMissingMs,
+  parseGobgpChanges,
+  parseRouteChange,
+  timeWithoutRouteMs,
+} from "./route-changes.ts";
 
 describe("parseRouteChange", () => {
   const time = "2026-01-02T03:04:05.678901";
@@ -39,4 +45,36 @@ describe("longestMissingMs", () => {
   test("is infinite if a next hop does not return", () => {
     expect(longestMissingMs([change(10, "a")], both)).toBe(Number.POSITIVE_INFINITY);
   });
+});
+
+test("reads GoBGP's best paths and withdrawals", () => {
+  const path = '"nlri":{"prefix":"10.50.0.1/32"},"attrs":[{"type":1,"value":0},{"type":3,"nexthop":"10.99.0.11"}]';
+  expect([`1.5004 [{${path}}]`, `2.25 [{${path},"withdrawal":true}]`].flatMap(parseGobgpChanges)).toEqual([
+    { timeMs: 1_500, address: "10.50.0.1", nextHops: ["10.99.0.11"] },
+    { timeMs: 2_250, address: "10.50.0.1", nextHops: [] },
+  ]);
+});
+
+test("follows each neighbour's path in OpenBGPD's log", () => {
+  const lines = [
+    "1 Rib Loc-RIB: neighbor 10.99.0.11 AS64512: update 10.50.0.1/32 via 10.99.0.11",
+    "2 Rib Loc-RIB: neighbor 10.99.0.12 AS64512: update 10.50.0.1/32 via 10.99.0.12",
+    "3 neighbor 10.99.0.11: state change Established -> Idle, reason: NOTIFICATION received",
+    "4 Rib Loc-RIB: neighbor 10.99.0.11 AS64512: flush 10.50.0.1/32",
+    "5 Rib Loc-RIB: neighbor 10.99.0.12 AS64512: withdraw 10.50.0.1/32",
+  ];
+  expect(lines.map(createOpenbgpdParser()).map((change) => change?.nextHops.length)).toEqual([1, 2, undefined, 1, 0]);
+});
+
+test.each([
+  ["changing next hops", { 10: "a", 20: "b" }, 0],
+  ["two gaps", { 10: "", 15: "", 30: "a", 40: "", 45: "b" }, 25],
+  ["a gap that has not ended", { 10: "a", 20: "" }, Number.POSITIVE_INFINITY],
+])("the time without a route for %s", (_, hops, expected) => {
+  const changes = Object.entries(hops).map(([time, hop]) => ({
+    timeMs: Number(time),
+    address: "x",
+    nextHops: [...hop],
+  }));
+  expect(timeWithoutRouteMs([{ timeMs: 0, address: "other", nextHops: [] }, ...changes], "x")).toBe(expected);
 });

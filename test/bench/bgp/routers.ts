@@ -1,9 +1,9 @@
 /** The benchmarks' routers: FRR on the nodes' default gateway and BIRD on c2, with the client "remote" behind both. */
-import { type ForwardingRouterKind, Router } from "../../lab/addons/routers.ts";
+import { type ForwardingRouterKind, Router, type RouterKind } from "../../lab/addons/routers.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { createRemoteSegment } from "../../lab/network/remote-segment.ts";
 import type { Spawned } from "../../lab/network/spawned.ts";
-import { parseRouteChange, type RouteChange } from "./route-changes.ts";
+import { createOpenbgpdParser, parseGobgpChanges, parseRouteChange, type RouteChange } from "./route-changes.ts";
 
 export const ROUTER_ASN = 64500;
 export const NODE_ASN = 64512;
@@ -47,25 +47,26 @@ const SESSION_QUERIES = {
   bird: { bgp: ["show protocols", /Established/g], bfd: ["show bfd sessions", / Up /g] },
 } as const;
 
-/** A router, and a record of the changes to its kernel's routes. */
+type LineParser = (line: string) => RouteChange | readonly RouteChange[] | undefined;
+
+/** A router, and a record of the changes to its routes: in the kernel, or for GoBGP and OpenBGPD, in the IPv4 table. */
 export class MonitoredRouter {
   readonly router: Router;
   readonly #monitor: Spawned;
+  readonly #parse: LineParser;
   readonly #changes: RouteChange[] = [];
   #parsedLines = 0;
 
-  constructor(router: Router, monitor: Spawned) {
+  constructor(router: Router, monitor: Spawned, parse: LineParser) {
+    this.#parse = parse;
     this.router = router;
     this.#monitor = monitor;
   }
 
   changesSince(startMs: number): readonly RouteChange[] {
     const { lines, stderr } = this.#monitor;
-    if (stderr !== "") throw new Error(`ip monitor may have missed route changes: ${stderr}`);
-    for (const line of lines.slice(this.#parsedLines)) {
-      const change = parseRouteChange(line);
-      if (change !== undefined) this.#changes.push(change);
-    }
+    if (stderr !== "") throw new Error(`the monitor of ${this.router.kind} may have missed route changes: ${stderr}`);
+    for (const line of lines.slice(this.#parsedLines)) this.#changes.push(...[this.#parse(line) ?? []].flat());
     this.#parsedLines = lines.length;
     return this.#changes.filter(({ timeMs }) => timeMs >= startMs);
   }
@@ -78,6 +79,7 @@ export class MonitoredRouter {
     return undefined;
   }
 
+  /** Only for FRR and BIRD. */
   async sessionsUp(protocol: "bgp" | "bfd"): Promise<number> {
     const [command, pattern] = SESSION_QUERIES[this.router.kind === "frr" ? "frr" : "bird"][protocol];
     return (await this.router.command(command)).match(pattern)?.length ?? 0;
@@ -93,9 +95,36 @@ export function createClientSegment(lab: Lab): Promise<void> {
   return createRemoteSegment(Object.values(ROUTER_HOSTS).map((name) => lab.host(name)));
 }
 
-export async function startRouter(lab: Lab, kind: ForwardingRouterKind): Promise<MonitoredRouter> {
-  const { name, namespace } = lab.host(ROUTER_HOSTS[kind]);
-  const spawn = (argv: readonly string[]) => lab.spawn(name, argv);
-  const router = await Router.start({ kind, namespace, config: ROUTER_CONFIGS[kind], spawn });
-  return new MonitoredRouter(router, spawn("ip -oneline -tshort -rcvbuf 4194304 monitor route".split(" ")));
+/** A command line that puts the time before each line of the output. */
+function withTimes(argv: readonly string[], redirection = ""): string[] {
+  const addTimes = 'while read -r line; do echo "$EPOCHREALTIME $line"; done';
+  return ["bash", "-c", `LC_ALL=C; exec "$@" > >(${addTimes}) ${redirection}`, "-", ...argv];
+}
+
+export async function startMonitoredRouter(lab: Lab, kind: RouterKind, host: string, config: string) {
+  const spawn = (argv: readonly string[]) => lab.spawn(host, argv);
+  const options = { kind, namespace: lab.host(host).namespace, config };
+  if (kind === "openbgpd") {
+    let daemon!: Spawned;
+    const spawnDaemon = (argv: readonly string[]) => {
+      daemon = spawn(withTimes(argv, "2>&1"));
+      return daemon;
+    };
+    const router = await Router.start({ ...options, spawn: spawnDaemon });
+    return new MonitoredRouter(router, daemon, createOpenbgpdParser());
+  }
+  const router = await Router.start({ ...options, spawn });
+  if (kind === "gobgp") {
+    const monitor = spawn(withTimes(router.commandLine("--json monitor global rib --current")));
+    return new MonitoredRouter(router, monitor, parseGobgpChanges);
+  }
+  return new MonitoredRouter(
+    router,
+    spawn("ip -oneline -tshort -rcvbuf 4194304 monitor route".split(" ")),
+    parseRouteChange,
+  );
+}
+
+export function startRouter(lab: Lab, kind: ForwardingRouterKind): Promise<MonitoredRouter> {
+  return startMonitoredRouter(lab, kind, ROUTER_HOSTS[kind], ROUTER_CONFIGS[kind]);
 }
