@@ -4,7 +4,7 @@
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
-import type { Json } from "../../lib/model/decode.ts";
+import { fields, type Json } from "../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -16,6 +16,7 @@ import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
 import { buildLeaseRequest } from "./heartbeat-requests.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
+import { fetchNodeOwner } from "./lease-owner.ts";
 
 const leaseCalls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
   "call",
@@ -28,6 +29,8 @@ const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this no
  * none within this time, the server is probably overloaded, as after its restart. Closing them again would add to that.
  */
 const SAME_OUTAGE_MS = 30_000;
+/** How long the creation of the Lease waits for its owner. Short enough that both requests end within REQUEST_LOST_MS. */
+const OWNER_TIMEOUT_MS = 500;
 
 /**
  * The state machine's outputs that are passed on to the speaker: all except API requests, which this file sends itself.
@@ -189,8 +192,16 @@ class HeartbeatLoop implements Heartbeat {
     const { api, namespace, node, instance, clock } = this.#options;
     const request = buildLeaseRequest(call, { namespace, node, instance, wallMs: clock.wallMs() });
     if (request.verb === "get") return api.get(request.path, { timeoutMs });
-    if (request.verb === "create") return api.create(request.path, request.body, { timeoutMs });
+    if (request.verb === "create") return this.#createLease(request.path, request.body, timeoutMs);
     return api.patch(request.path, "json", request.body, { timeoutMs });
+  }
+
+  /** If the Node cannot be read, the Lease is created without an owner, which LeaseOwner then adds. */
+  async #createLease(path: string, lease: Json, timeoutMs: number): Promise<Json> {
+    const { api, node } = this.#options;
+    const owner = await fetchNodeOwner(api, node, { timeoutMs: OWNER_TIMEOUT_MS }).catch(() => undefined);
+    const metadata = { ...fields(fields(lease)["metadata"]), ownerReferences: owner === undefined ? [] : [owner] };
+    return api.create(path, { ...fields(lease), metadata }, { timeoutMs });
   }
 }
 

@@ -1,12 +1,12 @@
 /**
  * Sets an ownerReference from this node's Lease to its Node, as the kubelet does on its own Leases, so that the garbage
- * collector deletes the Lease with the Node. This write is separate from the Lease's renewals, so they continue if it
- * is rejected (some clusters require delete permission to set an owner). `blockOwnerDeletion` is not set, because it
- * would need a further permission on Nodes.
+ * collector deletes the Lease with the Node. A new Lease is created with its owner, because some clusters, such as
+ * OpenShift, require delete permission to add one later. For other Leases, the write is separate from the renewals, so
+ * they continue if it is rejected. `blockOwnerDeletion` is not set, because it would need a further permission on Nodes.
  */
-import type { KubeApi } from "../../lib/kube/api.ts";
+import type { KubeApi, RequestOptions } from "../../lib/kube/api.ts";
 import { apiPath, speakerLeasePath } from "../../lib/kube/path.ts";
-import { parseMeta } from "../../lib/model/decode.ts";
+import { type Json, parseMeta } from "../../lib/model/decode.ts";
 import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -23,6 +23,16 @@ export interface LeaseOwnerOptions {
   readonly instance: string;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly log: Logger;
+}
+
+/**
+ * Returns an ownerReference to the Node. Fetches its current UID, because the garbage collector deletes an object whose
+ * owner UID does not exist.
+ */
+export async function fetchNodeOwner(api: KubeApi, node: string, options: RequestOptions = {}): Promise<Json> {
+  const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node }), options))?.uid ?? "";
+  if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
+  return { apiVersion: "v1", kind: "Node", name: node, uid };
 }
 
 export class LeaseOwner {
@@ -57,10 +67,7 @@ export class LeaseOwner {
 
   async #setOwnerReference(leaseUid: string): Promise<void> {
     const { api, namespace, node } = this.#options;
-    // Fetch the Node's current UID, because the garbage collector deletes an object whose owner UID does not exist.
-    const uid = parseMeta(await api.get(apiPath("v1", "nodes", { name: node })))?.uid ?? "";
-    if (uid === "") throw new BerthError("bad-object", `Node "${node}" has no UID`);
-    const owner = { apiVersion: "v1", kind: "Node", name: node, uid };
+    const owner = await fetchNodeOwner(api, node);
     await api.patch(speakerLeasePath(namespace, node), "json", [
       { op: "test", path: "/metadata/uid", value: leaseUid },
       { op: "add", path: "/metadata/ownerReferences", value: [owner] },

@@ -53,6 +53,11 @@ describe("the heartbeat's shell", () => {
     const { heartbeat, news } = setUp();
     expect(api.last).toMatchObject({ verb: "get", path: `${LEASES}/berth-speaker-n1`, options: { timeoutMs: 2_000 } });
     await api.last.refuse(notFound());
+    expect(api.last).toMatchObject({ verb: "get", path: "/api/v1/nodes/n1", options: { timeoutMs: 500 } });
+    await api.last.answer({ metadata: { name: "n1", uid: "u1" } });
+    expect(api.last.body).toMatchObject({
+      metadata: { ownerReferences: [{ apiVersion: "v1", kind: "Node", name: "n1", uid: "u1" }] },
+    });
     expect(api.last).toMatchObject({
       verb: "create",
       path: LEASES,
@@ -68,6 +73,13 @@ describe("the heartbeat's shell", () => {
     await time.advance(4_000);
     expect(api.last).toMatchObject({ verb: "patch", type: "json", path: `${LEASES}/berth-speaker-n1` });
     expect((api.last.body as Json[])[0]).toEqual({ op: "test", path: "/spec/holderIdentity", value: "pod/1" });
+  });
+
+  test("creates the Lease without an owner if the Node cannot be read", async () => {
+    setUp();
+    await api.last.refuse(notFound());
+    await api.last.refuse(new KubeError("api-timeout", "slow"));
+    expect(api.last).toMatchObject({ verb: "create", body: { metadata: { ownerReferences: [] } } });
   });
 
   test("closes all connections before reporting a missing response, but not a rejection", async () => {
