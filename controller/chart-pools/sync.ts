@@ -2,6 +2,8 @@
  * Applies the Helm chart's `pools` and `bgp.peers` values. The objects cannot be templates, because Helm rejects objects
  * whose CRD is in the same release. They cannot be hook objects either, because Helm deletes and recreates those on every
  * upgrade.
+ *
+ * The chart repeats this file's checks and conversions in templates/_validate.tpl, so change both together.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
