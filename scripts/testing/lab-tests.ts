@@ -5,8 +5,8 @@
  * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), a table of faults to inject into the cluster.
  *   The rows are defined in test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts. For example, `calm` injects no
  *   fault, `split` partitions the network, and in `foreign` a host outside the cluster claims an address.
- * - `iptables/…`, `flannel/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod network or
- *   Kubernetes version.
+ * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod
+ *   network or Kubernetes version.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
  *   every `make test`.
  */
@@ -40,6 +40,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "bgp-bfd": 80,
   "bgp-changes": 150,
   "bgp-faults": 240,
+  "bgp-outage": 160,
   "bgp-peers": 120,
   "bgp-recovery": 170,
   "bgp-routes": 50,
