@@ -26,7 +26,7 @@ const KNOWN_WRITERS: readonly OtherWriter[] = [
   {
     manager: /^kube-vip/,
     program: "kube-vip",
-    remedy: "remove svc_enable from kube-vip's environment and delete kube-vip-cloud-provider",
+    remedy: "set svc_enable to false in kube-vip's environment and delete kube-vip-cloud-provider",
   },
   {
     manager: /^cilium/,
