@@ -64,7 +64,7 @@ const OTHER_LOAD_BALANCERS: readonly { readonly pattern: RegExp; readonly proble
   {
     pattern: /^svc_enable=(true|t|1)$/i,
     problem:
-      "kube-vip adds Service addresses to the nodes. Remove svc_enable from its environment when you switch to Berth",
+      "kube-vip adds Service addresses to the nodes. Set svc_enable to false in its environment when you switch to Berth",
   },
   {
     pattern: /\/openelb-speaker/,
