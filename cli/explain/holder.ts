@@ -4,10 +4,10 @@
  * marked by `kubectl berth drain`, and is used only as a last resort.
  */
 
-import { announcementMode, bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
+import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { agentNotReadyMessage, listSilentOnReadyNodes, silentSpeakerMessage } from "../../controller/view/status.ts";
 import { parseIp } from "../../lib/address/ip.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";

@@ -3,8 +3,7 @@
  * namespace. It relies on the Service's condition, events and endpoints, and marks the other checks as skipped.
  */
 
-import { announcementMode } from "../../controller/view/bgp.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { asText, fields, type Json } from "../../lib/model/decode.ts";
 import { serviceKey } from "../../lib/model/service.ts";

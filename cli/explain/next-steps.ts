@@ -2,7 +2,7 @@
  * `explain` reads API objects and opens no connection. When those show no fault, it ends with a test for the user to
  * run, which separates the pods, the announcement and the node.
  */
-import type { AnnouncementMode } from "../../controller/view/bgp.ts";
+import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
 import type { PortMapping, ServiceDetails } from "../service-details.ts";
 import { buildChain, type Chain, type Link, skippedLink } from "./chain.ts";
 

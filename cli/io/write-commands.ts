@@ -21,10 +21,11 @@ import {
   renumberPrefix,
   requestsSpecificAddress,
 } from "../../controller/rules/requests.ts";
-import { announcementMode, bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
+import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { type Family, formatIp } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
+import { announcementMode } from "../../lib/model/bgp/rules.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { DRAINED_ANNOTATION, type Node } from "../../lib/model/node.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
