@@ -45,7 +45,7 @@ export function withSourceAddress<T extends { readonly message: string }>(status
 export const SESSION_CONFLICT: Failure = {
   reason: "SessionConflict",
   message:
-    "another BGP speaker on this node, such as Calico or Cilium, seems to peer with the router, so Berth backs off for up to five minutes; delete the BGPPeer and set bgp.peers: [] in the IPPool to leave BGP to that speaker, or connect from another address with spec.sourceInterface",
+    "another BGP speaker on this node (Calico, Cilium or a previous load balancer) seems to peer with the router, so Berth backs off; stop it and wait or restart Berth's speaker, or leave BGP to it with bgp.peers: [] in the IPPool and no BGPPeer, or use another address with spec.sourceInterface",
 };
 
 export const HOLD_TIMER_EXPIRED: Failure = {

@@ -20,6 +20,8 @@ const REOPEN_MS = 15_000;
 const SHORT_SESSIONS = 3;
 const SHORT_SESSION_MS = 30_000;
 const CONFLICT_BACK_OFF_MAX_MS = 300_000;
+/** For a connection that the node has seen in the socket table, where it also sees its end. */
+const SEEN_CONFLICT_BACK_OFF_MAX_MS = 60_000;
 
 export interface SessionStart {
   readonly now: number;
@@ -76,8 +78,8 @@ export class ConflictBackOff {
   #since: number | undefined;
   #shortSessions = 0;
 
-  /** Returns the failure to report. For `upMs`, see `RetrySchedule.next`. */
-  onFailure(now: number, failure: Failure, upMs: number | undefined): Failure {
+  /** Returns the failure to report. For `upMs`, see `RetrySchedule.next`. `isSeen` means in the socket table. */
+  onFailure(now: number, failure: Failure, upMs: number | undefined, isSeen: boolean): Failure {
     const isSuspect = failure === SESSION_CONFLICT || failure === CLOSED_BY_ROUTER;
     if (!isSuspect || (upMs ?? 0) >= SHORT_SESSION_MS) {
       this.#since = undefined;
@@ -87,7 +89,7 @@ export class ConflictBackOff {
     if (failure === CLOSED_BY_ROUTER && upMs === undefined) return failure;
     this.#since ??= now;
     if (failure === CLOSED_BY_ROUTER && ++this.#shortSessions < SHORT_SESSIONS) return failure;
-    this.until = now + Math.min(now - this.#since, CONFLICT_BACK_OFF_MAX_MS);
+    this.until = now + Math.min(now - this.#since, isSeen ? SEEN_CONFLICT_BACK_OFF_MAX_MS : CONFLICT_BACK_OFF_MAX_MS);
     return SESSION_CONFLICT;
   }
 }

@@ -366,7 +366,7 @@ function retry(step: Step, cause: Failure, notification?: Notification): void {
   const { state, now } = step;
   const establishedAt = typeof state.phase === "string" ? undefined : state.phase.establishedAt;
   const upMs = establishedAt === undefined ? undefined : now - establishedAt;
-  const failure = state.conflict.onFailure(now, cause, upMs);
+  const failure = state.conflict.onFailure(now, cause, upMs, state.phase === "checking");
   const isRejected = notification !== undefined || isFromRouter(failure);
   close(step, notification);
   state.deadline = state.retries.next(now, upMs, isRejected);

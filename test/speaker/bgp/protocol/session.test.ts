@@ -192,15 +192,15 @@ describe("another speaker on the node", () => {
     return (session.now - start) / 1_000;
   }
 
-  test("keeps its session, even through a restart of two minutes, and the node connects once it is gone", () => {
+  test("keeps its session, even through a restart of 45 s, and the node connects a minute after it is gone", () => {
     const session = new SimulatedSession([], {}, { hasRestarted: true });
     for (const isTaken of [true, true, false, true]) {
       session.isTaken = isTaken;
-      expect(session.advance(120_000).status).toMatchObject(CONFLICT);
+      expect(session.advance(isTaken ? 200_000 : 45_000).status).toMatchObject(CONFLICT);
     }
     expect(session.connectTimes).toEqual([]);
     session.isTaken = false;
-    expect(Math.abs(untilConnecting(session) - 300)).toBeLessThanOrEqual(10);
+    expect(Math.abs(untilConnecting(session) - 60)).toBeLessThanOrEqual(10);
   });
 
   test("is not assumed when the predecessor is slow to close its connection", () => {
