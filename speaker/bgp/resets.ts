@@ -64,8 +64,10 @@ interface OpenSession extends Omit<DesiredSession, "routes"> {
 
 /** The sessions with one BGPPeer that other nodes wait for. */
 interface Reconnection {
-  /** How many must be established, if the BGPPeer asks for that many. Those that were down anyway do not count. */
+  /** How many must be established, if the BGPPeer asks for that many. */
   readonly count: number;
+  /** The addresses of those that were down anyway. */
+  readonly wereDown?: readonly string[] | undefined;
   readonly since: number;
   /** NEVER after a reset. */
   readonly limitMs: number;
@@ -160,10 +162,12 @@ export class ResetPacer {
     if (now < this.#resetAt(now)) return outdated;
     this.#request = undefined;
     for (const peer of new Set(outdated.map(({ config }) => config.peer))) {
-      const established = sessions.filter((session) => session.peer === peer && session.isEstablished).length;
+      const own = sessions.filter((session) => session.peer === peer);
+      const down = own.flatMap(({ address, isEstablished }) => (isEstablished ? [] : address));
       const unfinished = this.#reconnections.get(peer);
-      const count = Math.max(established, unfinished?.limitMs === NEVER ? unfinished.count : 0);
-      this.#reconnections.set(peer, { count, since: now, limitMs: NEVER });
+      const { count, wereDown } =
+        unfinished?.limitMs === NEVER ? unfinished : { count: own.length - down.length, wereDown: down };
+      this.#reconnections.set(peer, { count, wereDown, since: now, limitMs: NEVER });
     }
     return [];
   }
@@ -195,10 +199,14 @@ export class ResetPacer {
   /** Ends those that are complete or overdue. Returns the times at which the others need the next check. */
   #checkReconnections({ plan, sessions }: ResetInputs, now: number): readonly number[] {
     return [...this.#reconnections].flatMap(([name, reconnection]) => {
-      const { count, since, limitMs } = reconnection;
-      const wanted = [...plan.configs, ...plan.impossible].filter(({ peer }) => peer === name).length;
+      const { count, wereDown, since, limitMs } = reconnection;
+      const failing = plan.impossible.filter(({ reason }) => reason !== "DuplicatePeer");
+      const wanted = [...plan.configs, ...failing].filter(({ peer }) => peer === name);
+      // An edit that leaves only routers that were down has failed too.
+      const expected =
+        wanted.filter(({ address }) => !wereDown?.includes(address)).length || Math.min(wanted.length, 1);
       const up = sessions.filter(({ peer, hasSentRoutes }) => peer === name && hasSentRoutes).length;
-      const isUp = up >= Math.min(count, wanted);
+      const isUp = up >= Math.min(count, expected);
       reconnection.upSince = isUp ? (reconnection.upSince ?? now) : undefined;
       reconnection.isFailed ||= !isUp && limitMs === NEVER && now >= since + RESET_FAILS_MS;
       const endAt = Math.min((reconnection.upSince ?? NEVER) + SETTLE_MS, since + limitMs);

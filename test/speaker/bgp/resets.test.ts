@@ -122,6 +122,22 @@ describe("an edit", () => {
     expect([cluster.established("port"), cluster.fewestRoutes]).toEqual([{ n1: "", n2: "1", n3: "1" }, 1]);
   });
 
+  test("that removes one router is not held up by another that was down anyway", async () => {
+    const cluster = new SimulatedCluster();
+    cluster.accepts = (_, { address }) => address !== "10.0.0.3";
+    await cluster.start({ tor: { addresses: [ROUTER, OTHER_ROUTER, "10.0.0.3"] } });
+    cluster.edit({ addresses: [ROUTER, "10.0.0.3"] });
+    await cluster.run(25);
+    expect(cluster.established("address")).toEqual(everywhere(ROUTER));
+  });
+
+  test("that takes the router from another BGPPeer moves one node at a time", async () => {
+    const cluster = await new SimulatedCluster().start({ new: onNodes("none"), tor: {} });
+    cluster.edit({ nodeSelector: null }, "new");
+    await cluster.run(45);
+    expect([cluster.established("peer"), cluster.fewestRoutes]).toEqual([everywhere("new"), 2]);
+  });
+
   test.each([1, 5])("continues if the node that has the turn dies after %d s", async (seconds) => {
     const cluster = await start();
     cluster.edit({ port: 1 });
