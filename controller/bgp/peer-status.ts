@@ -18,6 +18,7 @@ import {
 } from "../../lib/model/decode.ts";
 import { joinWithLimit, NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { Speaker } from "./reports.ts";
+import type { ResetFailure } from "./resets.ts";
 
 /** These two limits are in the CRD. The second applies to a session's address and reason. */
 const DOWN_SESSIONS_MAX = 32;
@@ -82,6 +83,7 @@ export interface PeerStatusPlan {
 export interface PeerContext {
   readonly speakers: readonly Speaker[];
   readonly turn: ResetTurn | undefined;
+  readonly failure: ResetFailure | undefined;
   /** The `down` of the last plan that this process carried out. */
   readonly lastDown: ReadonlySet<string> | undefined;
 }
@@ -89,7 +91,7 @@ export interface PeerContext {
 /** `nowText` is the current time in RFC 3339 format. */
 export function planPeerStatus(
   peer: PeerWithStatus,
-  { speakers, turn, lastDown }: PeerContext,
+  { speakers, turn, failure, lastDown }: PeerContext,
   nowText: string,
 ): PeerStatusPlan {
   const wasConnected = new Set(peer.connectedNodes.map(({ name }) => name));
@@ -109,7 +111,8 @@ export function planPeerStatus(
   const connectedNodes = [...new Map(staying.map((session) => [session.node, session])).values()].flatMap(
     ({ node: name, rank, selectors }) => (rank === undefined ? [] : [{ name, rank, ...(selectors && { selectors }) }]),
   );
-  const reset = sessions.some(({ node }) => node === turn?.node) ? turn : undefined;
+  const failed = failure?.peer === peer.meta.name ? failure.node : undefined;
+  const reset = failed !== undefined || sessions.some(({ node }) => node === turn?.node) ? turn : undefined;
   const status = {
     observedGeneration: peer.meta.generation,
     addresses:
@@ -123,7 +126,6 @@ export function planPeerStatus(
       message: truncateToBytes(message, NOTE_MAX_BYTES),
     })),
   };
-  const failed = trusted.find(({ report }) => report?.failedPeer === peer.meta.name)?.node;
   const health = failed === undefined ? readyCondition(peer, established, down) : resetFailedCondition(failed, down);
   const nullBfd = peer.bfd === undefined ? nullBlockWarning(peer.meta, "bfd", "BFD") : undefined;
   const ready = nullBfd === undefined ? health : { ...health, message: `${health.message}. ${nullBfd}` };
@@ -165,7 +167,10 @@ function wasDown(session: NodeSession, peer: PeerWithStatus, lastDown: ReadonlyS
 
 function resetFailedCondition(node: string, down: readonly NodeSession[]): DesiredCondition {
   const problem = `${node} has not reconnected after an edit, so no other node resets its sessions`;
-  const remedy = "Revert the edit, or configure the router to match it";
+  const isReporting = down.some((session) => session.node === node);
+  const remedy = isReporting
+    ? "Revert the edit, or configure the router to match it"
+    : `If ${node} is gone for good, revert the edit and apply it again`;
   const ownFirst = down.toSorted((left, right) => Number(right.node === node) - Number(left.node === node));
   const cause = down.length === 0 ? "" : `. Down from ${describeSessions(ownFirst)}`;
   return { type: "Ready", status: "False", reason: RESET_FAILED, message: `${problem}. ${remedy}${cause}` };

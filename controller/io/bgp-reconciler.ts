@@ -18,7 +18,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { ipOfVipName } from "../allocation/vip-names.ts";
 import { type PeerWithStatus, planPeerStatus } from "../bgp/peer-status.ts";
 import { BgpReports, type Speaker } from "../bgp/reports.ts";
-import { nextResetTurn } from "../bgp/resets.ts";
+import { findResetFailure, nextResetTurn } from "../bgp/resets.ts";
 import { planVipStatus } from "../bgp/vip-status.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
@@ -151,8 +151,13 @@ export class BgpReconciler {
       return DONE;
     }
     const speakers = reports.speakers();
-    this.#turn = nextResetTurn(this.#turn, speakers);
-    const plan = planPeerStatus(peer, { speakers, turn: this.#turn, lastDown: this.#lastDown.get(key) }, nowText);
+    const failure = findResetFailure(bgpPeers.list(), speakers);
+    this.#turn = nextResetTurn(this.#turn, speakers, failure);
+    const plan = planPeerStatus(
+      peer,
+      { speakers, turn: this.#turn, failure, lastDown: this.#lastDown.get(key) },
+      nowText,
+    );
     const { meta } = peer;
     if (plan.status !== undefined) {
       const intervalMs = (JSON.stringify(plan.status).length * speakers.length) / PEER_STATUS_BYTES_PER_MS;

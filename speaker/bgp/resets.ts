@@ -30,8 +30,8 @@ const HAND_OVER_LIMIT_MS = 75_000;
 /** How long others wait for a node that a BGPPeer has just selected, and that may be meant to replace them. */
 const NEW_PEER_LIMIT_MS = 15_000;
 /**
- * If `status.reset` stays the same for this long, no controller grants turns, or it or the CRD predates them. The nodes
- * then reset in the order of their names, at fixed intervals.
+ * If the controller updates the status but grants no turn for this long, it or the CRD predates turns. The nodes then
+ * reset in the order of their names, at fixed intervals. Without a controller they wait, since nothing could halt them.
  */
 const STALLED_MS = 90_000;
 /** Long enough for a failure to be reported before the next node resets. */
@@ -62,6 +62,14 @@ interface OpenSession extends Omit<DesiredSession, "routes"> {
   readonly generation: number | undefined;
 }
 
+interface Request {
+  readonly id: number;
+  /** The node's place among the connected nodes. */
+  readonly position: number;
+  /** What the BGPPeers' status has shown since the request. Any controller shows the WAITING warning in a condition. */
+  controller: "absent" | "old" | "current";
+}
+
 /** The sessions with one BGPPeer that other nodes wait for. */
 interface Reconnection {
   /** How many must be established, if the BGPPeer asks for that many. */
@@ -79,12 +87,12 @@ export class ResetPacer {
   readonly #node: string;
   /** By `sessionKey`. Undefined before the first step. */
   #open: ReadonlyMap<string, OpenSession> | undefined;
-  /** `position` is the node's place among the connected nodes. */
-  #request: { readonly id: number; readonly position: number } | undefined;
+  #request: Request | undefined;
   /** By the name of the BGPPeer. */
   readonly #reconnections = new Map<string, Reconnection>();
   #status: { readonly turns: readonly ResetTurn[]; readonly isHalted: boolean } = { turns: [], isHalted: false };
   #statusSince = 0;
+  #conditionsText = "";
 
   constructor(node: string) {
     this.#node = node;
@@ -96,7 +104,13 @@ export class ResetPacer {
       turns: peers.flatMap(({ reset }) => reset ?? []),
       isHalted: peers.some(({ conditions }) => conditions.some(({ reason }) => reason === RESET_FAILED)),
     };
-    if (JSON.stringify(status) !== JSON.stringify(this.#status)) this.#statusSince = now;
+    const hasChanged = JSON.stringify(status) !== JSON.stringify(this.#status);
+    const conditionsText = JSON.stringify(peers.map(({ conditions }) => conditions));
+    const request = this.#request;
+    if (request?.controller === "absent" && conditionsText !== this.#conditionsText) request.controller = "old";
+    if (request !== undefined && hasChanged && status.turns.length > 0) request.controller = "current";
+    if (hasChanged) this.#statusSince = now;
+    this.#conditionsText = conditionsText;
     this.#status = status;
   }
 
@@ -105,7 +119,7 @@ export class ResetPacer {
     const { turns, isHalted } = this.#status;
     // This process knows only the new settings, and would forget the failure.
     if (isHalted && (running.resetRequest !== undefined || running.failedPeer !== undefined))
-      return "a node has not reconnected after an edit of a BGPPeer: see kubectl get bgpp -o wide";
+      return "a node has not reconnected after an edit of a BGPPeer: see kubectl get bgpp -o wide, and revert the edit with kubectl, because Helm with --wait would do so only after this pod is ready";
     const isWaiting = !isHalted && turns.length > 0 && now < this.#statusSince + STALLED_MS;
     const isAffected = running.isReconnecting || running.sessions.some(({ isEstablished }) => isEstablished);
     return isWaiting && isAffected ? `waiting for the BGP sessions of node ${turns[0]?.node}` : undefined;
@@ -158,7 +172,7 @@ export class ResetPacer {
   ): readonly OpenSession[] {
     if (outdated.length === 0) this.#request = undefined;
     // The time serves as the ID, so that a turn for an earlier request is not mistaken for this one's.
-    else this.#request ??= { id: Math.floor(now), position: positionOf(this.#node, peers) };
+    else this.#request ??= { id: Math.floor(now), position: positionOf(this.#node, peers), controller: "absent" };
     if (now < this.#resetAt(now)) return outdated;
     this.#request = undefined;
     for (const peer of new Set(outdated.map(({ config }) => config.peer))) {
@@ -182,6 +196,7 @@ export class ResetPacer {
     const isGranted =
       turns.length > 0 && turns.every((turn) => turn.node === this.#node && turn.request === request.id);
     if (isGranted) return this.#statusSince + SETTLE_MS;
+    if (request.controller !== "old") return NEVER;
     return Math.max(this.#statusSince, request.id) + STALLED_MS + request.position * FALLBACK_INTERVAL_MS;
   }
 

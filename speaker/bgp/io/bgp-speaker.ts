@@ -237,7 +237,8 @@ export class BgpSpeaker {
     );
     // An address can join or leave an aggregate without any change to the sessions.
     if (plan.aggregates.size > 0) this.#announced.update(this.#sessions, plan.aggregates);
-    this.#publishReport();
+    // The first report waits for the engine's, because without sessions it would say that no BGPPeer selects this node.
+    if (this.#report !== "" || paced.sessions.length === 0) this.#publishReport();
   }
 
   #planSessions(): void {

@@ -162,6 +162,8 @@ describe("sessions", () => {
     const elsewhere = peer("rack-b", { nodeSelector: { matchLabels: { rack: "b" } } });
     await harness.start([peer("a"), peer("copy"), peer("gateway", { addresses: [] }), elsewhere]);
     expect(harness.sessions).toEqual(["a 10.0.0.1"]);
+    expect(harness.report).toBe("");
+    harness.setSessions([]);
     const reasons = parseBgpReport(harness.report, "i1")?.sessions.map(({ peer, reason }) => `${peer} ${reason}`);
     expect(reasons).toEqual(["copy DuplicatePeer", "gateway NoGateway"]);
     harness.gateways = ["10.0.0.254"];
@@ -326,6 +328,7 @@ describe("passwords", () => {
   test("a slow Secret delays the other peers by two seconds", async () => {
     const harness = await start(plain, signed);
     await harness.time.advance(2_000);
+    harness.setSessions([]);
     expect([harness.sessions, reportOf(harness)?.reason]).toEqual([["plain 10.0.0.2"], "Connecting"]);
   });
 
@@ -339,6 +342,7 @@ describe("passwords", () => {
   ])("%s opens no session (case %#)", async (reason, response, text) => {
     const harness = await start(plain, signed);
     await respond(harness, response);
+    harness.setSessions([]);
     expect(harness.sessions).toEqual(["plain 10.0.0.2"]);
     expect(reportOf(harness)).toMatchObject({ reason, message: expect.stringContaining(text) });
   });
@@ -364,8 +368,10 @@ describe("passwords", () => {
     expect(harness.report).not.toContain("s3cret");
     harness.speaker.relistIfStale();
     await respond(harness, list(secret("changed", "2")));
-    await harness.time.advance(90_000);
-    expect([passwordsOf(harness), reportOf(harness)?.message]).toEqual([["changed"], ""]);
+    expect(reportOf(harness)?.message).toBe("the node is waiting for its turn to apply an edit");
+    harness.setSessions([]);
+    await nextUpdate();
+    expect(passwordsOf(harness)).toEqual(["changed"]);
   });
 
   test("a successor takes over an established session only once it has the password", async () => {

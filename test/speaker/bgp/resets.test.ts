@@ -158,7 +158,6 @@ describe("an edit", () => {
   });
 
   test.each<[string, (cluster: SimulatedCluster) => unknown]>([
-    ["no controller runs", (cluster) => Object.assign(cluster, { isControllerRunning: false })],
     ["the CRD lacks status.reset", (cluster) => Object.assign(cluster, { editStatus: withReset(null) })],
     [
       "an older controller leaves status.reset as it is",
@@ -170,6 +169,19 @@ describe("an edit", () => {
     cluster.edit({ port: 1 });
     await cluster.run(175);
     expect([cluster.established("port"), cluster.resets, cluster.fewestRoutes]).toEqual([everywhere("1"), NODES, 2]);
+  });
+
+  test.each([0, 3])("waits for a controller that stops after %d s", async (seconds) => {
+    const cluster = await start();
+    cluster.edit({ port: 1 });
+    await cluster.run(seconds);
+    cluster.isControllerRunning = false;
+    await cluster.run(200);
+    expect(cluster.resets).toEqual(seconds === 0 ? [] : ["n1"]);
+    cluster.isControllerRunning = true;
+    cluster.controller.restart();
+    await cluster.run(45);
+    expect([cluster.established("port"), cluster.fewestRoutes]).toEqual([everywhere("1"), 2]);
   });
 
   test("is overtaken by the deletion of the BGPPeer, which acts at once", async () => {
@@ -196,6 +208,51 @@ describe("an edit that the router rejects", () => {
     expect(cluster.controller.warnings).toMatchObject([
       { reason: "ResetFailed", message: expect.stringMatching(text) },
     ]);
+  });
+
+  test.each<[string, (cluster: SimulatedCluster) => Promise<unknown>]>([
+    ["the speaker restarts", (cluster) => cluster.restartSpeaker("n1")],
+    ["the node dies", async (cluster) => cluster.kill("n1")],
+  ])("stays halted if %s, even for a new controller", async (_, fault) => {
+    const cluster = await halted();
+    await fault(cluster);
+    await cluster.run(30);
+    cluster.controller.restart();
+    await cluster.run(30);
+    expect([cluster.resets, cluster.controller.ready()]).toEqual([["n1"], expect.stringMatching(/^False ResetFailed/)]);
+  });
+
+  test("continues once a restarted speaker has connected", async () => {
+    const cluster = await halted();
+    await cluster.restartSpeaker("n1");
+    await cluster.run(10);
+    cluster.accepts = () => true;
+    await cluster.run(35);
+    expect([cluster.established("localAsn"), cluster.fewestRoutes]).toEqual([everywhere("1"), 2]);
+  });
+
+  test("continues once nodeSelector leaves the failed node out", async () => {
+    const cluster = await halted();
+    cluster.accepts = (node) => node !== "n1";
+    cluster.edit(onNodes("n2", "n3"));
+    await cluster.run(35);
+    expect(cluster.established("localAsn")).toEqual({ n1: "", n2: "1", n3: "1" });
+  });
+
+  test("of a Secret can be reverted and applied again after the failed node has died", async () => {
+    const cluster = await start({ passwordSecret: "md5" });
+    cluster.accepts = (_, { password }) => password === "a";
+    await cluster.setPassword("bb");
+    await cluster.run(40);
+    cluster.kill("n1");
+    await cluster.run(15);
+    expect(cluster.controller.ready()).toContain("If n1 is gone for good, revert the edit and apply it again");
+    await cluster.setPassword("a");
+    await cluster.run(3);
+    cluster.accepts = () => true;
+    await cluster.setPassword("bb");
+    await cluster.run(30);
+    expect([cluster.established("password"), cluster.fewestRoutes]).toEqual([{ n2: "bb", n3: "bb" }, 1]);
   });
 
   test("also stops if the CRD lacks status.reset", async () => {
@@ -264,6 +321,17 @@ describe("a rolling update", () => {
     await rollOut(cluster);
     await cluster.run(10);
     expect([cluster.established("peer"), cluster.fewestRoutes]).toEqual([everywhere("tor"), 2]);
+  });
+
+  test("waits although a new controller has yet to find out that another node is dead", async () => {
+    const cluster = await start();
+    cluster.kill("n3");
+    await cluster.startSuccessor("n1");
+    cluster.controller.restart();
+    cluster.handOver("n1");
+    await cluster.startSuccessor("n2");
+    await cluster.run(3);
+    expect(cluster.takeOverProblem("n2")).toBe("waiting for the BGP sessions of node n1");
   });
 
   test("does not wait for a router that was down before", async () => {

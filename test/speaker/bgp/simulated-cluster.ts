@@ -22,6 +22,7 @@ interface Session {
 
 export class SimulatedSpeaker extends Harness {
   readonly instance: string;
+  #secretVersion = 0;
   open = new Map<string, Session>();
   /** The resourceVersion of each BGPPeer that the speaker has received. */
   readonly seen = new Map<string, unknown>();
@@ -39,10 +40,10 @@ export class SimulatedSpeaker extends Harness {
   /** Answers the request for the Secret, or changes it. */
   async setPassword(password: string): Promise<void> {
     const secret = {
-      metadata: { name: "md5", resourceVersion: `${password.length}` },
+      metadata: { name: "md5", resourceVersion: `${++this.#secretVersion}` },
       data: { password: btoa(password) },
     };
-    const watch = this.api.watches.find(({ path }) => path.endsWith("/secrets"));
+    const watch = this.api.watches.findLast(({ path }) => path.endsWith("/secrets"));
     if (watch !== undefined) watch.handlers.onEvent("MODIFIED", secret);
     else await this.api.last.answer({ metadata: { resourceVersion: "0" }, items: [secret] });
   }
@@ -114,6 +115,13 @@ export class SimulatedCluster {
     this.speakers.set(node, next);
   }
 
+  /** Replaces the speaker without a hand-over, as after a crash. */
+  async restartSpeaker(node: string): Promise<void> {
+    this.speakers.delete(node);
+    await this.startSuccessor(node);
+    this.handOver(node);
+  }
+
   kill(node: string): void {
     this.speakers.delete(node);
     this.controller.alive.delete(node);
@@ -167,6 +175,10 @@ export class SimulatedCluster {
   }
 
   #deliverPeers({ api, seen }: SimulatedSpeaker): void {
+    const handlers = api.watches[0]?.handlers;
+    // An idle watch would be replaced.
+    const resourceVersion = String(Math.max(1, ...seen.values().map((version) => Number(version ?? 0))));
+    handlers?.onEvent("BOOKMARK", { metadata: { resourceVersion } });
     const peers = [...this.#peers].map((name) => {
       const peer = fields(this.controller.api.get("bgppeers", name));
       return { name, peer, version: fields(peer["metadata"])["resourceVersion"] };
@@ -174,7 +186,6 @@ export class SimulatedCluster {
     for (const { name, peer, version } of peers.sort((left, right) => Number(left.version) - Number(right.version))) {
       if (seen.get(name) === version) continue;
       seen.set(name, version);
-      const handlers = api.watches[0]?.handlers;
       if (version === undefined) handlers?.onEvent("DELETED", { metadata: { name, resourceVersion: "999999" } });
       else handlers?.onEvent("MODIFIED", { ...peer, status: this.editStatus(fields(peer["status"])) });
     }
