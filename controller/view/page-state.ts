@@ -2,7 +2,8 @@
  * The data that the web UI shows: the output of `kubectl berth status` and the most recent "moves", in which an address
  * was allocated, released or taken over by another node.
  */
-import { type AnnouncementMode, formatSessionRow } from "./bgp.ts";
+import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
+import { formatSessionRow } from "./bgp.ts";
 import type { Move } from "./moves.ts";
 import { clusterProblem, formatProblem, type Problem } from "./problems.ts";
 import {

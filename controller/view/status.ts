@@ -1,7 +1,7 @@
 /** Builds the one-screen overview for `kubectl berth status` and the web UI, with the problems first. */
 
 import type { Family } from "../../lib/address/ip.ts";
-import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { type AnnouncementMode, announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { findSpecWarnings, type IPPool } from "../../lib/model/ip-pool.ts";
 import {
@@ -20,8 +20,6 @@ import { findPoolSpace, type PoolSpace } from "../allocation/allocator.ts";
 import { size } from "../pools/interval-set.ts";
 import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
 import {
-  type AnnouncementMode,
-  announcementMode,
   bgpNodesOf,
   describeDownPeers,
   groupSessions,
