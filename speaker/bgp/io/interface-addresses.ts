@@ -10,14 +10,18 @@ import {
   isLoopback,
   type LocalAddresses,
   type NodeAddresses,
-  replaceKernelSource,
   selectLocalAddresses,
-  sourceInterfaceAddresses,
+  selectSources,
 } from "../protocol/local-addresses.ts";
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE. */
 const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20 | 0x40;
 const IFA_F_PERMANENT = 0x80;
+/**
+ * Then every second attempt uses the alternative source. After a restart, that is later than GoBGP's pause, and within
+ * the default restart time.
+ */
+const REJECTIONS_BEFORE_ALTERNATIVE = 10;
 
 export interface SessionAddressOptions {
   /** The node's name, from which a node without an IPv4 address derives its router ID. */
@@ -31,6 +35,8 @@ export interface SourceAddress {
   readonly bindTo: string | undefined;
   /** The address that the router will see; "" if that is unknown. */
   readonly expected: string;
+  /** The first choice, which stays the same while attempts alternate. */
+  readonly preferred: string;
 }
 
 export class SessionAddresses {
@@ -39,6 +45,8 @@ export class SessionAddresses {
   #addresses: readonly InterfaceAddress[] = [];
   #selected: readonly Ip[] = [];
   #inUse: readonly Ip[] = [];
+  /** The connections that have opened since the session was last established. */
+  #rejections = 0;
 
   /** @param onReadError Called if the node's addresses cannot be read. The previous ones then apply. */
   constructor(options: SessionAddressOptions, onReadError: (error: unknown) => void) {
@@ -48,21 +56,23 @@ export class SessionAddresses {
 
   /** For a new connection. Undefined if the source interface has no suitable address. */
   selectSource(config: SessionConfig): SourceAddress | undefined {
-    const node = this.#read(config);
-    if (config.sourceInterface !== undefined) {
-      const [best] = sourceInterfaceAddresses(config, node).map(formatIp);
-      return best === undefined ? undefined : { bindTo: best, expected: best };
-    }
-    const kernelSource = kernelSourceAddress(config.address, config.port) ?? "";
-    const better = replaceKernelSource(config, kernelSource, node);
-    return { bindTo: better && formatIp(better), expected: better ? formatIp(better) : kernelSource };
+    const hasInterface = config.sourceInterface !== undefined;
+    const kernelSource = hasInterface ? "" : (kernelSourceAddress(config.address, config.port) ?? "");
+    const [best, alternative] = selectSources(config, kernelSource, this.#read(config)).map(formatIp);
+    if (best === undefined)
+      return hasInterface ? undefined : { bindTo: undefined, expected: kernelSource, preferred: kernelSource };
+    const triesAlternative = this.#rejections >= REJECTIONS_BEFORE_ALTERNATIVE && this.#rejections % 2 === 0;
+    const source = (triesAlternative ? alternative : undefined) ?? best;
+    return { bindTo: source === kernelSource ? undefined : source, expected: source, preferred: best };
   }
 
   /** For an open connection. Undefined if its address is no longer on the source interface. */
   selectLocal(config: SessionConfig, socketAddress: string): LocalAddresses | undefined {
     const node = this.#read(config);
-    const isOnInterface = () => sourceInterfaceAddresses(config, node).map(formatIp).includes(socketAddress);
-    if (config.sourceInterface !== undefined && !isOnInterface()) return undefined;
+    const isSource = ({ interfaceName, ip }: InterfaceAddress) =>
+      interfaceName === config.sourceInterface && formatIp(ip) === socketAddress;
+    if (config.sourceInterface !== undefined && !node.addresses.some(isSource)) return undefined;
+    this.#rejections++;
     const local = selectLocalAddresses(config, socketAddress, node);
     this.#selected = Object.values(local.nextHops).flat();
     return local;
@@ -71,6 +81,7 @@ export class SessionAddresses {
   /** Call it while the session is established, so that later selections keep the addresses that the router accepted. */
   keepSelection(): void {
     this.#inUse = this.#selected;
+    this.#rejections = 0;
   }
 
   #read({ address }: SessionConfig): NodeAddresses {

@@ -33,52 +33,61 @@ export interface LocalAddresses {
 
 export const isLoopback = (address: string): boolean => address === "::1" || address.startsWith("127.");
 
-/** kube-vip and keepalived add the addresses that they move between nodes as /32 and /128 by default. */
-function mayFloat({ ip, prefixLength, isLeased }: InterfaceAddress): boolean {
-  return prefixLength === (ip.family === 4 ? 32 : 128) && !isLeased;
-}
+const includesIp = (list: readonly Ip[], { ip }: InterfaceAddress) => list.some((one) => sameIp(one, ip));
+const isHostAddress = ({ ip, prefixLength }: InterfaceAddress) => prefixLength === (ip.family === 4 ? 32 : 128);
 
-/** An interface's global addresses, best first. Among equals, `kernelSource` and then the kernel's order decide. */
-function rankAddresses(
-  name: string | undefined,
-  config: SessionConfig,
-  { addresses, internalIps, inUse }: NodeAddresses,
-  kernelSource?: InterfaceAddress,
-): readonly InterfaceAddress[] {
-  const router = parseIp(config.address);
-  const score = (address: InterfaceAddress) =>
-    [
-      address.isStable,
-      !mayFloat(address),
-      router.ok && subnetContains(address.ip, address.prefixLength, router.value),
-      internalIps.some((ip) => sameIp(ip, address.ip)),
-      inUse.some((ip) => sameIp(ip, address.ip)),
-      address === kernelSource,
-    ].reduce((sum, isMet) => 2 * sum + Number(isMet), 0);
+/** An interface's global addresses of one family. Stable ones come first, and otherwise the kernel's order stays. */
+function globalAddressesOf(name: string | undefined, family: Family, { addresses }: NodeAddresses) {
   return addresses
-    .filter(({ interfaceName, ip }) => interfaceName === name && checkUsable(ip).ok)
-    .toSorted((left, right) => score(right) - score(left));
-}
-
-/** The addresses of `config.sourceInterface` from which the session can connect, best first. */
-export function sourceInterfaceAddresses(config: SessionConfig, node: NodeAddresses): readonly Ip[] {
-  const family = config.address.includes(":") ? 6 : 4;
-  return rankAddresses(config.sourceInterface, config, node).flatMap(({ ip }) => (ip.family === family ? [ip] : []));
+    .filter(({ interfaceName, ip }) => interfaceName === name && ip.family === family && checkUsable(ip).ok)
+    .toSorted((left, right) => Number(right.isStable) - Number(left.isStable));
 }
 
 /**
- * A better source address than the one that the kernel would choose, if its interface has one. In IPv6, the kernel
- * prefers the newest address, which is often a floating one. The subnet stays, because the router may have no route to
- * another one.
+ * Replaces an address that kube-vip or keepalived may move to another node. They add a /32 or /128 by default. In IPv6,
+ * any static address is suspect beside the InternalIP, because the kernel puts the newest one first.
  */
-export function replaceKernelSource(config: SessionConfig, source: string, node: NodeAddresses): Ip | undefined {
-  const chosen = node.addresses.find(({ ip }) => formatIp(ip) === source && checkUsable(ip).ok);
-  if (chosen === undefined) return undefined;
-  const best = rankAddresses(chosen.interfaceName, config, node, chosen).find(
-    ({ ip, prefixLength }) =>
-      ip.family === chosen.ip.family && (mayFloat(chosen) || subnetContains(ip, prefixLength, chosen.ip)),
-  );
-  return best === chosen ? undefined : best?.ip;
+function avoidFloating(
+  address: InterfaceAddress,
+  others: readonly InterfaceAddress[],
+  { internalIps }: NodeAddresses,
+): InterfaceAddress {
+  const isHost = isHostAddress(address);
+  if (includesIp(internalIps, address) || address.isLeased || (!isHost && address.ip.family === 4)) return address;
+  const stable = others.filter(({ isStable }) => isStable);
+  const internal = stable.find((other) => includesIp(internalIps, other));
+  return internal ?? stable.find((other) => isHost && !isHostAddress(other)) ?? address;
+}
+
+function inSubnetWith({ ip }: InterfaceAddress, all: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
+  return all.filter((other) => subnetContains(other.ip, other.prefixLength, ip));
+}
+
+/**
+ * The source addresses to try, best first. Empty if `config.sourceInterface` has none, or if the kernel's choice is
+ * not a global address. Routers know a node by its source, so the plain choice, which is the kernel's or the source
+ * interface's first address, is replaced only within its subnet, and remains as the alternative.
+ */
+export function selectSources(config: SessionConfig, kernelSource: string, node: NodeAddresses): readonly Ip[] {
+  const family = config.address.includes(":") ? 6 : 4;
+  const isKernelSource = ({ ip }: InterfaceAddress) => formatIp(ip) === kernelSource;
+  const name = config.sourceInterface ?? node.addresses.find(isKernelSource)?.interfaceName;
+  const all = globalAddressesOf(name, family, node);
+  const plain = config.sourceInterface === undefined ? all.find(isKernelSource) : all[0];
+  if (plain === undefined) return [];
+  // In IPv4, the kernel takes an additional address only if a route says so.
+  if (config.sourceInterface === undefined && family === 4) return [plain.ip];
+  const accepted = all.find((address) => address.isStable && includesIp(node.inUse, address));
+  const internal = all.find((address) => includesIp(node.internalIps, address));
+  const ranked = new Set([accepted, avoidFloating(plain, inSubnetWith(plain, all), node), plain, internal]);
+  return [...ranked].flatMap((address) => address?.ip ?? []);
+}
+
+function selectNextHop(name: string | undefined, family: Family, node: NodeAddresses): readonly Ip[] {
+  const all = globalAddressesOf(name, family, node);
+  const plain = all.find((address) => address.isStable && includesIp(node.inUse, address)) ?? all[0];
+  if (plain === undefined) return [];
+  return [avoidFloating(plain, isHostAddress(plain) ? all : inSubnetWith(plain, all), node).ip];
 }
 
 /**
@@ -101,7 +110,7 @@ export function selectLocalAddresses(
   const globals = [
     // Unlike other link-local addresses, that of an IPv4 session is a valid next hop. Tunnels often use them.
     ...own.filter((ip) => checkUsable(ip).ok || text.startsWith("169.254.")),
-    ...names.flatMap((one) => rankAddresses(one, config, nodeAddresses).map(({ ip }) => ip)),
+    ...names.flatMap((one) => [...selectNextHop(one, 4, nodeAddresses), ...selectNextHop(one, 6, nodeAddresses)]),
   ];
   const ipv4 = globals.find(({ family }) => family === 4);
   const ipv6 = globals.find(({ family }) => family === 6);

@@ -188,6 +188,15 @@ test.concurrent.each([{}, { sourceInterface: "to_router" }])(
   },
 );
 
+test.concurrent("falls back to a source that looks floating if the router knows only that", async () => {
+  const link = createLink();
+  run(`ip -n ${link.node} addr add 2001:db8::8/128 dev to_router nodad`);
+  const config = routerConfig("bird", { ...EBGP, neighbours: ["2001:db8::8"] });
+  const { router, startEngine } = await startRouter("bird", config, link);
+  (await startEngine()).configure([sessionConfig("2001:db8::9", { restartSeconds: 15 })], [VIP6]);
+  await eventually(async () => expect(await router.nextHops(VIP6)).toEqual(["2001:db8::8"]), SLOW_MS);
+});
+
 test.concurrent("keeps a next hop while it exists, and then takes no floating address", async () => {
   const link = createLink();
   const { router, startEngine, expectRoutes } = await startRouter("bird", routerConfig("bird", EBGP), link);

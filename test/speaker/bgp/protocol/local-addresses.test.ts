@@ -1,10 +1,6 @@
 import { expect, test } from "@jest/globals";
 import type { SessionConfig } from "../../../../speaker/bgp/engine.ts";
-import {
-  replaceKernelSource,
-  selectLocalAddresses,
-  sourceInterfaceAddresses,
-} from "../../../../speaker/bgp/protocol/local-addresses.ts";
+import { selectLocalAddresses, selectSources } from "../../../../speaker/bgp/protocol/local-addresses.ts";
 import { ip, sessionConfig } from "./fixtures.ts";
 
 const TEMPORARY = "2001:db8::bad";
@@ -72,38 +68,53 @@ function nodeWith(entries: readonly string[]) {
 
 test.each([
   ["a floating /128", ["fd00::f/128", "fd00::1/64"], "fd00::1"],
+  ["a floating /128 of another subnet", ["fd01::f/128", "fd00::1/64"], "fd00::1"],
   ["a floating /32", ["10.0.0.15/32", "10.0.0.1/24"], "10.0.0.1"],
-  ["a floating address that the kubelet reports", ["fd00::f/128 internal", "fd00::1/64"], "fd00::1"],
   ["a floating address in use", ["fd00::f/128 in-use", "fd00::1/64"], "fd00::1"],
-  ["another address than the InternalIP", ["fd00::f/64 in-use", "fd00::1/64 internal"], "fd00::1"],
+  ["another address than the InternalIP", ["fd00::f/64", "fd00::1/64 internal"], "fd00::1"],
   ["another host address than the InternalIP", ["10.0.0.15/32", "10.0.0.1/32 internal"], "10.0.0.1"],
   ["a newer address than that in use", ["fd00::f/64", "fd00::1/64 in-use"], "fd00::1"],
+  ["another subnet than the InternalIP's", ["fd01::1/64", "fd00::1/64 internal"], "fd01::1"],
+  ["the InternalIP as a /128", ["fd00::1/128 internal", "fd00::2/64 leased"], "fd00::1"],
   ["a /128 from DHCPv6", ["fd00::1/128 leased", "fd00::2/64 leased"], "fd00::1"],
   ["only a host address", ["10.0.0.1/32"], "10.0.0.1"],
-])("the source and next hop of an interface that starts with %s", (_, entries, expected) => {
-  const [router, otherRouter, otherSource] = expected.includes(":")
-    ? ["2001:db8::9", "192.0.2.9", "192.0.2.1/24"]
-    : ["192.0.2.9", "2001:db8::9", "2001:db8::1/64"];
-  const node = nodeWith([...entries, otherSource]);
-  const [first = ""] = entries[0]?.split("/") ?? [];
-  expect(replaceKernelSource(sessionConfig(router), first, node) ?? ip(first)).toEqual(ip(expected));
-  expect(sourceInterfaceAddresses(sessionConfig(router, { sourceInterface: "eth0" }), node)[0]).toEqual(ip(expected));
-  const { nextHops } = selectLocalAddresses(sessionConfig(otherRouter), otherSource.replace(/\/.*/, ""), node);
+])("the other family's next hop on an interface that starts with %s", (_, entries, expected) => {
+  const [router, source] = expected.includes(":") ? ["192.0.2.9", "192.0.2.1"] : ["2001:db8::9", "2001:db8::1"];
+  const { nextHops } = selectLocalAddresses(sessionConfig(router), source, nodeWith([...entries, `${source}/24`]));
   expect(nextHops[ip(expected).family]).toEqual([ip(expected)]);
 });
 
-test("the source interface's address in the router's subnet precedes the InternalIP", () => {
-  const node = nodeWith(["10.0.0.1/24 internal", "192.0.2.1/24"]);
-  const config = sessionConfig("192.0.2.9", { sourceInterface: "eth0" });
-  expect(sourceInterfaceAddresses(config, node)).toEqual([ip("192.0.2.1"), ip("10.0.0.1")]);
+/** The kernel would choose the first entry. */
+function sourcesOf(entries: readonly string[], config: Partial<SessionConfig>) {
+  const [first = ""] = entries[0]?.split("/") ?? [];
+  return selectSources(sessionConfig(first.includes(":") ? "fd00::9" : "10.0.0.9", config), first, nodeWith(entries));
+}
+
+test.each([
+  ["a floating /128", ["fd00::f/128", "fd00::1/64"], ["fd00::1", "fd00::f"]],
+  ["a static address beside the InternalIP", ["fd00::f/64", "fd00::1/64 internal"], ["fd00::1", "fd00::f"]],
+  ["a newer address than that in use", ["fd00::f/64", "fd00::1/64 in-use"], ["fd00::1", "fd00::f"]],
+  ["the only address that the router accepted", ["fd00::f/128 in-use", "fd00::1/64 internal"], ["fd00::f", "fd00::1"]],
+  ["a /128 of another subnet", ["fd01::1/128", "fd00::1/64"], ["fd01::1"]],
+  ["a SLAAC address", ["fd00::2/64 leased", "fd00::1/64 internal"], ["fd00::2", "fd00::1"]],
+  ["the InternalIP as a /128", ["fd00::1/128 internal", "fd00::2/64 leased"], ["fd00::1"]],
+  ["the InternalIP as a /32", ["10.0.0.11/32 internal", "10.0.0.5/24", "192.168.50.5/24"], ["10.0.0.11"]],
+])("the sources on an interface that starts with %s", (_, entries, expected) => {
+  expect(sourcesOf(entries, {})).toEqual(expected.map(ip));
+  expect(sourcesOf(entries, { sourceInterface: "eth0" })).toEqual(expected.map(ip));
 });
 
 test.each([
-  ["in another subnet than the InternalIP", "10.0.1.1"],
-  ["as good as an earlier address", "10.0.1.2"],
-  ["link-local", "169.254.0.2"],
-  ["unknown", ""],
-])("the kernel's source address stays if it is %s", (_, source) => {
-  const node = nodeWith(["10.0.0.1/24 internal", "10.0.1.1/24", "10.0.1.2/24", "169.254.0.2/32"]);
-  expect(replaceKernelSource(sessionConfig("192.0.2.9"), source, node)).toBeUndefined();
+  ["a floating /32", ["10.0.0.15/32", "10.0.0.1/24"], ["10.0.0.1", "10.0.0.15"]],
+  ["a /32 of another subnet", ["10.255.0.1/32", "10.0.0.1/24"], ["10.255.0.1"]],
+  ["a second address", ["10.0.0.111/24", "10.0.0.11/24 internal"], ["10.0.0.111", "10.0.0.11"]],
+  ["a public address", ["192.0.2.1/31", "10.0.0.1/31 internal"], ["192.0.2.1", "10.0.0.1"]],
+])("in IPv4, the kernel's source stays, and a source interface may start with %s", (_, entries, expected) => {
+  expect(sourcesOf(entries, {})).toEqual([nodeWith(entries).addresses[0]?.ip]);
+  expect(sourcesOf(entries, { sourceInterface: "eth0" })).toEqual(expected.map(ip));
+});
+
+test.each(["169.254.0.2", ""])("the kernel keeps the choice of a source that is not global (%j)", (source) => {
+  const node = nodeWith(["10.0.0.1/24 internal", "169.254.0.2/32"]);
+  expect(selectSources(sessionConfig("192.0.2.9"), source, node)).toEqual([]);
 });
