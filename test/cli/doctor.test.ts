@@ -88,7 +88,7 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     "reports kube-vip when it handles Services",
     {},
     running("kube-system/kube-vip-ds", "", ["svc_enable=true"]),
-    ["Remove svc_enable"],
+    ["Set svc_enable to false"],
   ],
   ["accepts kube-vip for the control plane only", {}, running("kube-system/kube-vip-ds", "", ["svc_enable=false"]), []],
   [
