@@ -40,7 +40,7 @@ export class SessionRunner {
   readonly #timer = new WakeTimer(systemScheduler, () => setImmediate(() => this.#step({ type: "tick" })));
   #status: SessionStatus;
   readonly #addresses: SessionAddresses;
-  #expectedSource = "";
+  #preferredSource = "";
   #connection: TcpConnection | undefined;
   #connectionCount = 0;
   #localAddress = "";
@@ -154,7 +154,7 @@ export class SessionRunner {
       this.#step({ type: "failed", failure: noSourceAddress(this.config) });
       return;
     }
-    this.#expectedSource = source.expected;
+    this.#preferredSource = source.preferred;
     const onClose = (error: NodeJS.ErrnoException | undefined) => {
       this.#options.log.debug({ ...this.#labels, error }, "BGP connection failed or was closed");
       this.#step({ type: "closed", errorCode: error?.code });
@@ -188,7 +188,7 @@ export class SessionRunner {
 
   #updateStatus(): void {
     const before = this.#status;
-    const status = withSourceAddress(sessionStatus(this.#state), this.#expectedSource);
+    const status = withSourceAddress(sessionStatus(this.#state), this.#preferredSource);
     const { isEstablished, reason, message } = status;
     if (isEstablished) this.#addresses.keepSelection();
     const isSameState = reason === before.reason && message === before.message;
