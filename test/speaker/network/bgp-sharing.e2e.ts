@@ -51,13 +51,16 @@ test.concurrent.each([
   },
 );
 
-test.concurrent("a plugin that starts later and replaces the engine's session keeps it", async () => {
+test.concurrent("a plugin that starts later gets the session within three short ones, and keeps it", async () => {
   const { router, engine, expectRoutes, startPlugin } = await setUp();
   engine.configure([sessionConfig(ROUTER4)], [VIP4]);
   await expectRoutes({ [VIP4]: ["192.0.2.1"] });
   await startPlugin(ROUTER4);
+  // FRR ends the engine's session at each of the plugin's attempts, but rejects the plugin too if its OPEN arrives while
+  // that session is being cleared. The engine then gives way after the third short session.
+  await eventually(() => expect(engine.sessions).toMatchObject(CONFLICT), 30_000);
   await expectRoutes(POD_ROUTE);
-  await eventually(() => expect(engine.sessions).toMatchObject(CONFLICT));
+  expect(router.sessionDrops).toBeLessThanOrEqual(3);
   const [drops, reports] = [router.sessionDrops, engine.messages.length];
   await sleep(8_000);
   expect([await router.routes(), router.sessionDrops, engine.messages.length]).toEqual([POD_ROUTE, drops, reports]);
