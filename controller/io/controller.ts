@@ -8,6 +8,7 @@
 import { type Ip, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { FIELD_MANAGER } from "../../lib/model/meta.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../lib/model/next-addresses.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
@@ -29,7 +30,7 @@ import { PendingQueue } from "../queue/pending-queue.ts";
 import { PoolSettling } from "../queue/pool-settling.ts";
 import { type Reminder, Reminders } from "../queue/reminders.ts";
 import { VipLocks } from "../queue/vip-locks.ts";
-import { FIELD_MANAGER, otherWriterMessage } from "../rules/other-writers.ts";
+import { otherWriterMessage } from "../rules/other-writers.ts";
 import { beginPendingWrites, endPendingWrites } from "../rules/quota-usage.ts";
 import { BgpReconciler, type BgpReconcilerDeps } from "./bgp-reconciler.ts";
 import { ClusterState, type ClusterStateDeps } from "./cluster-state.ts";

@@ -3,7 +3,7 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
-import { API_VERSION, POOL_FINALIZER } from "../../lib/model/meta.ts";
+import { API_VERSION, FIELD_MANAGER, POOL_FINALIZER } from "../../lib/model/meta.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { countVips } from "../allocation/allocations.ts";
 import * as metrics from "../metrics.ts";
@@ -11,7 +11,6 @@ import type { Warning } from "../plan/events.ts";
 import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "../plan/pool-status.ts";
 import type { PlanContext } from "../plan/problems.ts";
 import { isInvalid } from "../pools/pools.ts";
-import { FIELD_MANAGER } from "../rules/other-writers.ts";
 import { removePoolFinalizer } from "./writes.ts";
 
 export interface PoolWriterDeps {

@@ -9,6 +9,7 @@ import type { Json } from "../../lib/model/decode.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import {
   API_VERSION,
+  FIELD_MANAGER,
   type ObjectMeta,
   POOL_FINALIZER,
   SERVICE_FINALIZER,
@@ -25,7 +26,6 @@ import {
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ASSIGNED_CONDITION } from "../allocation/published.ts";
 import type { ObjectVersion, ServiceWrite } from "../plan/effects.ts";
-import { FIELD_MANAGER } from "../rules/other-writers.ts";
 import { parseServiceWithRelevantAnnotations } from "../rules/relevant-annotations.ts";
 
 const WRITE_OPTIONS = { query: { fieldManager: FIELD_MANAGER } };

@@ -1,7 +1,5 @@
 /** Other programs that write to the status of Berth's Services, and how to stop each of them. */
 
-export { FIELD_MANAGER } from "../../lib/model/meta.ts";
-
 export const DISABLE_SERVICELB_HINT =
   "start every k3s server with --disable=servicelb (RKE2: without --enable-servicelb)";
 
