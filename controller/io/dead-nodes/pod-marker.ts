@@ -9,6 +9,7 @@ import { type Json, parseMeta } from "../../../lib/model/decode.ts";
 import type { ObjectMeta } from "../../../lib/model/meta.ts";
 import type { NodeAddressList } from "../../../lib/model/node.ts";
 import type { Service } from "../../../lib/model/service.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
 import { decideMarks, podsBehindBerth, type ServiceView } from "../../dead-nodes/decide.ts";
 import { NodeLiveness } from "../../dead-nodes/liveness.ts";
 import { type NodeStatus, type PodRef, type PodSlice, parseNodeStatus } from "../../dead-nodes/objects.ts";
@@ -109,7 +110,8 @@ export class PodMarker {
     const { clock } = this.#deps;
     const outage = this.#outageOf(name);
     outage.suspectedMs = clock.monotonicMs();
-    if (this.#podsToMark(name, outage).length === 0) return;
+    const candidates = new Set(this.#podsToMark(name, outage).map(({ uid }) => uid));
+    if (candidates.size === 0) return;
     const [node, isRenewed] = await Promise.all([this.#readNode(name), hasUnseenRenewal(this.#deps, name)]);
     if (node === undefined || isRenewed) return;
     const isReported = this.#liveness.suspicion(name, clock.monotonicMs()) === "reported";
@@ -117,6 +119,9 @@ export class PodMarker {
     const cause = isReported
       ? "it does not reply to the speakers' probes"
       : "its Leases have expired and its kubelet's port does not reply";
+    // The other replica may have marked them meanwhile.
+    for (const { uid } of podsBehindBerth(this.#serviceView(), name, false))
+      if (candidates.has(uid)) outage.done.add(uid);
     await inBatches(this.#podsToMark(name, outage), (batch) => {
       // Decide again, because the node may have renewed a Lease meanwhile.
       const uids = new Set(this.#podsToMark(name, outage).map(({ uid }) => uid));
@@ -138,7 +143,11 @@ export class PodMarker {
 
   async #markPod(pod: PodRef, node: NodeStatus, outage: Outage, cause: string): Promise<void> {
     outage.pods.set(pod.uid, pod);
-    const meta = await this.#patchPod(pod, node, markPatch);
+    const meta = await this.#patchPod(pod, node, markPatch).catch((thrown: unknown) => {
+      if (BerthError.from(thrown).code !== "conflict") throw thrown;
+      // The other replica was probably faster. After a back-off, a live kubelet would already have undone its mark.
+      return this.#patchPod(pod, node, markPatch);
+    });
     outage.done.add(pod.uid);
     if (meta === undefined) return;
     podsMarked.inc({});

@@ -41,6 +41,35 @@ describe("a node that a speaker reports gone", () => {
     expect([cluster.notReady(), cluster.warnings.length]).toEqual([["web-n2"], 1]);
   });
 
+  const setReady = (status: string) => cluster.setCondition("web-n2", { type: "Ready", status });
+
+  test("has no pod marked again that its kubelet restores after the other replica's write came first", async () => {
+    await start();
+    cluster.beforeWrite = () => {
+      cluster.beforeWrite = () => {};
+      setReady("False");
+    };
+    await killAndReport();
+    setReady("True");
+    await cluster.run(2);
+    expect([cluster.notReady(), cluster.warnings]).toEqual([[], []]);
+  });
+
+  test("has no pod marked again that the other replica marked while this one confirmed the report", async () => {
+    await start();
+    const { slices } = cluster;
+    cluster.slices = () => {
+      const before = slices();
+      cluster.slices = slices;
+      setReady("False");
+      return before;
+    };
+    await killAndReport();
+    setReady("True");
+    await cluster.run(2);
+    expect([cluster.notReady(), cluster.warnings]).toEqual([[], []]);
+  });
+
   test("has all other pods marked if the write to one is refused, and that one later", async () => {
     await start();
     const many = Array.from({ length: 20 }, (_, index) => `many${index}-n2`);
