@@ -62,7 +62,7 @@ describe("the chart with BGP", () => {
     const invalid = args("upgrade", POOL, PEER, "--set=bgp.peers[0].addresses=10.0.0.1/24");
     const { code, stdout, stderr } = await release.helm(...invalid);
     expect(code).toBe(1);
-    expect(stdout + stderr).toMatch(/bgp.peers\[0\] \(router\).*remove the prefix length/);
+    expect(stdout + stderr).toMatch(/bgp.peers\[0\].addresses\[0\]: "10.0.0.1\/24".*remove the prefix length/);
     expect(await field("ipp/routed", ".spec.bgp")).toBe("{}");
   }, 200_000);
 
