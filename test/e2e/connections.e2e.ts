@@ -72,7 +72,7 @@ describe("without the capability", () => {
   test("the settings change nothing, and an event and doctor say why", async () => {
     await setEnv("BERTH_KEEP_CONNECTIONS=true", "BERTH_ANSWER_PING=true");
     const problem = "keepConnections does not work: the speaker lacks the NET_ADMIN capability";
-    await until("doctor's warning", async () => (await fixture.cli("doctor")).includes(`n3: ${problem}`));
+    await until("doctor's warning", async () => (await fixture.cli("doctor")).includes(`Nodes n1, n2, n3: ${problem}`));
     expect(await berth.kubectl("describe", "node", "n3")).toMatch(RegExp(`NftablesUnavailable.*${problem}`));
     expect(await SCENARIOS["move"]?.(fixture)).toEqual({ open: ALL_RESET, lost: {} });
   }, 240_000);
