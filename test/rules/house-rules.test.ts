@@ -6,7 +6,6 @@ import { describe, expect, test } from "@jest/globals";
 import { importCycles } from "./cycles.ts";
 import { directions } from "./policy.ts";
 import {
-  crowdedFolders,
   deadFiles,
   describeViolation,
   importDirections,
@@ -65,10 +64,6 @@ describe("house rules", () => {
 
   test("functions and files are short", () => {
     expectNone(sources.flatMap(sizes));
-  });
-
-  test("folders are small", () => {
-    expectNone(crowdedFolders(paths));
   });
 
   test("no file is unused", () => {

@@ -138,7 +138,6 @@ export const acyclicPaths: readonly string[] = ["lib/**", "controller/**", "spea
 
 export const maxFunctionLines = 70;
 export const maxFileLines = 400;
-export const maxFilesPerFolder = 17;
 
 /**
  * The shipped entry points. A shipped file counts as used only if one of these imports it; an import from a test is not

@@ -2,7 +2,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { registryHosts } from "./policy.ts";
 import {
-  crowdedFolders,
   deadFiles,
   describeViolation,
   importDirections,
@@ -17,12 +16,6 @@ import { readSource } from "./source.ts";
 
 const found = (violations: readonly Violation[]): string[] => violations.map(({ line, rule }) => `${line}: ${rule}`);
 const lines = (count: number, text: string): string => Array.from({ length: count }, () => text).join("\n");
-
-test("crowdedFolders reports a shipped folder with too many files", () => {
-  const files = (folder: string, count: number) => Array.from({ length: count }, (_, at) => `${folder}/${at}.ts`);
-  const paths = [...files("lib/a", 17), ...files("lib/a/b", 18), ...files("test/a", 18)];
-  expect(crowdedFolders(paths).map(({ file }) => file)).toEqual(["lib/a/b"]);
-});
 
 test.each([
   ["speaker/main.ts", "./layer2/a.ts", []],

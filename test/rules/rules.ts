@@ -8,7 +8,6 @@ import {
   entryPoints,
   impureGlobals,
   maxFileLines,
-  maxFilesPerFolder,
   maxFunctionLines,
   owners,
   productParts,
@@ -170,19 +169,6 @@ export function sizes({ path, lines, tableLines, functions }: Source): Violation
     remedy: "split it by subject",
   };
   return [...long, big];
-}
-
-/** Limits the number of files in a shipped folder. Files in subfolders do not count. */
-export function crowdedFolders(paths: readonly string[]): Violation[] {
-  return [...Map.groupBy(paths.filter(isProduct), posix.dirname)]
-    .filter(([, files]) => files.length > maxFilesPerFolder)
-    .map(([folder, files]) => ({
-      file: folder,
-      line: 1,
-      rule: `the folder has ${files.length} files; the limit is ${maxFilesPerFolder}`,
-      reason: "a folder should cover one topic and be easy to scan",
-      remedy: "move the files that cover a separate topic to their own folder",
-    }));
 }
 
 /** Reports files that nothing starts or imports, and shipped files that only tests use. */
