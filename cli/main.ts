@@ -5,21 +5,21 @@ import { WEB_UI_PORT } from "../controller/view/view.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { parseIntegerInRange } from "../lib/runtime/flags.ts";
 import { version } from "../lib/runtime/version.ts";
+import { readCluster } from "./cluster/read.ts";
 import { addConnectionFlags, normaliseFlag } from "./commands/connection-flags.ts";
 import { addDiagnosisCommands } from "./commands/diagnose.ts";
 import { addImportCommand } from "./commands/import.ts";
 import { addStatusCommand } from "./commands/status.ts";
+import { serveUi } from "./commands/ui.ts";
 import { addVersionCommand } from "./commands/version.ts";
+import { watchMoves } from "./commands/watch.ts";
 import { addWriteCommands } from "./commands/write.ts";
+import { listCompletions } from "./completion/complete.ts";
 import { parseCursorContext, wordsToComplete } from "./completion/cursor-context.ts";
 import { COMPLETION_HELP, COMPLETION_SCRIPTS, type Shell } from "./completion/scripts.ts";
-import { readCluster } from "./io/cluster.ts";
-import { listCompletions } from "./io/complete.ts";
-import { connect, type Session } from "./io/session.ts";
-import { EXIT_DOCTOR_FOUND_PROBLEMS, EXIT_FAILED, EXIT_USAGE, printLine } from "./io/terminal.ts";
-import { serveUi } from "./io/ui.ts";
-import { watchMoves } from "./io/watch.ts";
+import { connect, type Session } from "./connect/session.ts";
 import { formatError } from "./output/errors.ts";
+import { EXIT_DOCTOR_FOUND_PROBLEMS, EXIT_FAILED, EXIT_USAGE, printLine } from "./output/terminal.ts";
 import { escapeControlCharacters } from "./output/text.ts";
 
 const program = new Command("kubectl-berth")

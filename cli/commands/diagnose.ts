@@ -1,17 +1,17 @@
 /** Declares `kubectl berth explain` and `doctor`. */
 import { type Command, Option } from "commander";
+import { observeCluster, withEndpointsOnDeadNodes } from "../cluster/dead-nodes.ts";
+import type { OpenSession } from "../connect/session.ts";
 import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
 import { addConnections, MAX_SERVICES_TESTED } from "../doctor/connections.ts";
 import { skipped } from "../doctor/finding.ts";
+import { checkReachability } from "../doctor/reachability.ts";
+import { readClusterEnvironment } from "../doctor/read-environment.ts";
+import { checkBerthRollouts } from "../doctor/read-workloads.ts";
 import { renderFindings } from "../doctor/render.ts";
+import { explainSubject } from "../explain/read.ts";
 import { renderExplanation } from "../explain/render.ts";
-import { observeCluster, withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
-import { readClusterEnvironment } from "../io/environment.ts";
-import { explainSubject } from "../io/explain.ts";
-import { checkReachability } from "../io/reachability.ts";
-import type { OpenSession } from "../io/session.ts";
-import { colourise, EXIT_DOCTOR_FOUND_PROBLEMS, type OutputOptions, printResult } from "../io/terminal.ts";
-import { checkBerthRollouts } from "../io/workloads.ts";
+import { colourise, EXIT_DOCTOR_FOUND_PROBLEMS, type OutputOptions, printResult } from "../output/terminal.ts";
 import { addSubjectArguments, subjectTextOf } from "./subject-arguments.ts";
 
 export function addDiagnosisCommands(program: Command, openSession: OpenSession): void {

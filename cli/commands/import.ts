@@ -1,10 +1,10 @@
 /** Declares `kubectl berth import`. */
 import { Argument, type Command } from "commander";
+import type { OpenSession } from "../connect/session.ts";
 import { importFrom, type Product } from "../import/import.ts";
+import { PRODUCTS, readFiles, readProductConfig } from "../import/read.ts";
 import { formatImportSummary } from "../import/summary.ts";
-import { PRODUCTS, readFiles, readProductConfig } from "../io/import-sources.ts";
-import type { OpenSession } from "../io/session.ts";
-import { EXIT_FAILED } from "../io/terminal.ts";
+import { EXIT_FAILED } from "../output/terminal.ts";
 
 interface ImportOptions {
   readonly filename?: readonly string[];

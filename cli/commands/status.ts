@@ -1,10 +1,10 @@
 /** Declares `kubectl berth status`. */
 import { type Command, Option } from "commander";
 import { buildStatus } from "../../controller/view/status.ts";
-import { observeCluster, withEndpointsOnDeadNodes } from "../io/dead-nodes.ts";
-import type { OpenSession } from "../io/session.ts";
-import { colourise, type OutputOptions, printResult } from "../io/terminal.ts";
-import { renderStatus } from "../output/render.ts";
+import { observeCluster, withEndpointsOnDeadNodes } from "../cluster/dead-nodes.ts";
+import type { OpenSession } from "../connect/session.ts";
+import { renderStatus } from "../output/status.ts";
+import { colourise, type OutputOptions, printResult } from "../output/terminal.ts";
 
 interface StatusOptions extends OutputOptions {
   readonly namespace?: string;

@@ -1,6 +1,6 @@
 /** The arguments of the commands that take one Service or address. */
 import type { Command } from "commander";
-import { joinSubjectArguments } from "../subject.ts";
+import { joinSubjectArguments } from "../cluster/subject.ts";
 
 /** @param verb What the command does with its subject, for the help text. */
 export function addSubjectArguments(command: Command, verb: string): Command {

@@ -4,9 +4,9 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asText, fields, items } from "../../lib/model/decode.ts";
 import { version } from "../../lib/runtime/version.ts";
-import { listItems } from "../io/cluster.ts";
-import type { OpenSession } from "../io/session.ts";
-import { type OutputOptions, printResult } from "../io/terminal.ts";
+import { listItems } from "../cluster/read.ts";
+import type { OpenSession } from "../connect/session.ts";
+import { type OutputOptions, printResult } from "../output/terminal.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 
 /** A component has two images during an upgrade, and none if it has no pods. */

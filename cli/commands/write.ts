@@ -1,10 +1,10 @@
 /** Declares the commands that change the cluster. */
 import { type Command, Option } from "commander";
-import { rebalance } from "../io/rebalance.ts";
-import type { OpenSession } from "../io/session.ts";
-import { DRY_RUN_MODES, type WriteSession } from "../io/speaker-requests.ts";
-import { printLine } from "../io/terminal.ts";
-import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../io/write-commands.ts";
+import type { OpenSession } from "../connect/session.ts";
+import { printLine } from "../output/terminal.ts";
+import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../write/commands.ts";
+import { rebalance } from "../write/rebalance.ts";
+import { DRY_RUN_MODES, type WriteSession } from "../write/speaker-requests.ts";
 import { addSubjectArguments, subjectTextOf } from "./subject-arguments.ts";
 
 type WriteOptions = Pick<WriteSession, "dryRun">;

@@ -7,9 +7,9 @@ import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { nullBlockWarning } from "../../lib/model/decode.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
 import { ignoredAttributeProblems, missingPeerProblems, unusedRouteProblems } from "../explain/bgp-routes.ts";
-import type { Snapshot } from "../snapshot.ts";
 import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;

@@ -1,6 +1,6 @@
 /** The check of `kubectl berth doctor` for clock skew. */
 import { joinWithLimit } from "../../lib/model/text.ts";
-import type { Snapshot } from "../snapshot.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { type Finding, warning } from "./finding.ts";
 
 /** A renewal time that is a few seconds off looks like a recent renewal, so a smaller skew cannot be measured. */

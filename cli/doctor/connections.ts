@@ -14,6 +14,8 @@ import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts"
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Link } from "../explain/chain.ts";
 import { announcingHolder, findEntryPoint } from "../explain/holder.ts";
 import {
@@ -26,8 +28,6 @@ import {
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { announcementLinks } from "../explain/service.ts";
 import { formatPorts, trafficLinks } from "../explain/traffic.ts";
-import type { PortMapping, ServiceDetails } from "../service-details.ts";
-import type { Snapshot } from "../snapshot.ts";
 import { type AffectedAddress, type Finding, failure, skipped, warning } from "./finding.ts";
 import { listRunningSpeakers } from "./speakers.ts";
 

@@ -2,7 +2,7 @@
 
 import { formatAffected } from "../../controller/view/problems.ts";
 import { STATE_SYMBOLS } from "../explain/render.ts";
-import { type Colourise, renderAffected } from "../output/render.ts";
+import { type Colourise, renderAffected } from "../output/status.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 

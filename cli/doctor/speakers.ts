@@ -6,9 +6,9 @@ import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { readProxyState, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
 import { MAX_NODES_LISTED } from "../output/text.ts";
-import type { Snapshot } from "../snapshot.ts";
 import { type Finding, skipped, warning } from "./finding.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;

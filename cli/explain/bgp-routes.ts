@@ -8,7 +8,7 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createAddressPlanner, mergePlans } from "../../speaker/bgp/routes.ts";
 import { toNodeObjectInfo } from "../../speaker/eligibility/node.ts";
-import { endpointsByService, type Snapshot } from "../snapshot.ts";
+import { endpointsByService, type Snapshot } from "../cluster/snapshot.ts";
 
 const MAX_NODES_PER_LINE = 8;
 

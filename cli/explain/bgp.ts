@@ -12,7 +12,7 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { endpointExclusion } from "../../speaker/eligibility/endpoints.ts";
 import type { LastResortRank } from "../../speaker/eligibility/node.ts";
-import { endpointsOf, type Snapshot } from "../snapshot.ts";
+import { endpointsOf, type Snapshot } from "../cluster/snapshot.ts";
 import { describeRoutes, isSessionSelected, missingPeerProblems, unusedRouteProblems } from "./bgp-routes.ts";
 import { type Link, skippedLink } from "./chain.ts";
 

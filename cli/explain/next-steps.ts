@@ -3,7 +3,7 @@
  * run, which separates the pods, the announcement and the node.
  */
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
-import type { PortMapping, ServiceDetails } from "../service-details.ts";
+import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
 import { buildChain, type Chain, type Link, skippedLink } from "./chain.ts";
 
 /** Where traffic for an address enters the cluster. The optional fields are missing if they are not known. */

@@ -1,6 +1,6 @@
 /** Renders the result of `explain` as text. */
 
-import type { Colourise } from "../output/render.ts";
+import type { Colourise } from "../output/status.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import type { Chain, Link } from "./chain.ts";
 

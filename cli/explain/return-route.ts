@@ -11,8 +11,8 @@ import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts"
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import type { InterfaceRoute, SpeakerInterface } from "../../lib/model/speaker-interface.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
 import { shellQuote } from "../output/text.ts";
-import { listNodesWithSpeakers, type Snapshot } from "../snapshot.ts";
 import { type Link, skippedLink } from "./chain.ts";
 import { announcingHolder } from "./holder.ts";
 

@@ -7,8 +7,13 @@ import { type DeadEndpointsRow, describeDeadNodes } from "../../controller/view/
 import { type ServicePort, serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { type FamilyEndpoints, mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
-import { formatSelector, type PortMapping, type ServiceDetails, type SliceDetails } from "../service-details.ts";
-import type { Backends } from "../snapshot.ts";
+import {
+  formatSelector,
+  type PortMapping,
+  type ServiceDetails,
+  type SliceDetails,
+} from "../cluster/service-details.ts";
+import type { Backends } from "../cluster/snapshot.ts";
 import { type Link, skippedLink } from "./chain.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { HEALTHY_CLUSTER, service, slice, vip } from "./cluster.ts";
+import { HEALTHY_CLUSTER, service, slice, vip } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 export interface ProxiedRun {

@@ -4,11 +4,11 @@ import { runChecks } from "../../cli/doctor/checks.ts";
 import { addConnections, chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
 import { renderFindings } from "../../cli/doctor/render.ts";
 import { explainFromNamespace } from "../../cli/explain/namespace-view.ts";
+import { explainSubject } from "../../cli/explain/read.ts";
 import { renderExplanation } from "../../cli/explain/render.ts";
-import { explainSubject } from "../../cli/io/explain.ts";
-import type { WriteSession } from "../../cli/io/speaker-requests.ts";
-import { drainNode, moveAddresses } from "../../cli/io/write-commands.ts";
-import { renderStatus } from "../../cli/output/render.ts";
+import { renderStatus } from "../../cli/output/status.ts";
+import { drainNode, moveAddresses } from "../../cli/write/commands.ts";
+import type { WriteSession } from "../../cli/write/speaker-requests.ts";
 import { detectMove } from "../../controller/view/moves.ts";
 import { buildPageState } from "../../controller/view/page-state.ts";
 import { buildStatus } from "../../controller/view/status.ts";
@@ -31,7 +31,7 @@ import {
   slice,
   speaker,
   vip,
-} from "./cluster.ts";
+} from "./fixtures.ts";
 
 /** Outside the nodes' subnet. */
 const ADDRESS = "192.0.2.10";

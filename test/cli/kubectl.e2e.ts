@@ -11,8 +11,8 @@ import { MOVE_TO_ANNOTATION } from "../../lib/model/virtual-ip.ts";
 import { run, waitFor, writeScript } from "../lab/host/run.ts";
 import { prepareToolchain } from "../lab/toolchain/toolchain.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
-import { HEALTHY_CLUSTER } from "./cluster.ts";
 import { startConnectProxy } from "./connect-proxy.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 const fixture = (name: string) => join(import.meta.dirname, "../lib/kube/fixtures", name);

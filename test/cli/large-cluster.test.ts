@@ -2,7 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { checkHolder } from "../../cli/explain/holder.ts";
-import { renderStatus } from "../../cli/output/render.ts";
+import { renderStatus } from "../../cli/output/status.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
 import { LAYER2_KEY, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
@@ -17,7 +17,7 @@ import {
   pool,
   speaker,
   vip,
-} from "./cluster.ts";
+} from "./fixtures.ts";
 
 const NAMES = Array.from({ length: 1_000 }, (_, index) => `n${index + 1}`);
 const EDGE = { role: "edge" };

@@ -1,11 +1,11 @@
 /** What `explain` and `doctor` report about addresses that stay assigned although something is wrong with them. */
 import { expect, test } from "@jest/globals";
+import { readCluster } from "../../cli/cluster/read.ts";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
-import { readCluster } from "../../cli/io/cluster.ts";
 import { fields } from "../../lib/model/decode.ts";
-import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pool, service, vip } from "./cluster.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pool, service, vip } from "./fixtures.ts";
 
 async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
   const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);

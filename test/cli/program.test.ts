@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "@jest/globals";
 import { packageVersion } from "../../scripts/image/names.ts";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, service, vip } from "./cluster.ts";
+import { HEALTHY_CLUSTER, service, vip } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 let program: CliRunner;

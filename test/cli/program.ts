@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fields } from "../../lib/model/decode.ts";
 import { buildCli } from "../../scripts/image/cli.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
-import type { Lists } from "./cluster.ts";
+import type { Lists } from "./fixtures.ts";
 
 export interface CliResult {
   readonly code: number | null;

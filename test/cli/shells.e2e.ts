@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { runOrThrow } from "../lab/host/run.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
-import { HEALTHY_CLUSTER, vip } from "./cluster.ts";
+import { HEALTHY_CLUSTER, vip } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 let program: CliRunner;

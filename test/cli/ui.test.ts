@@ -12,7 +12,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { buildCli } from "../../scripts/image/cli.ts";
 import { type ServedPage, servePage } from "../controller/view/page-server.ts";
 import { json } from "../lib/kube/fake-server.ts";
-import { HEALTHY_CLUSTER } from "./cluster.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 
 interface Socket {
   send(data: Buffer): void;

@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect } from "@jest/globals";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, service } from "./cluster.ts";
+import { HEALTHY_CLUSTER, service } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 /** The user name of a controller pod. */

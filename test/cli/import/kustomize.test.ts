@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, test } from "@jest/globals";
 import { importFrom } from "../../../cli/import/import.ts";
 import { formatNote } from "../../../cli/import/input/report.ts";
-import { readFiles } from "../../../cli/io/import-sources.ts";
+import { readFiles } from "../../../cli/import/read.ts";
 import { daemonSet, joinDocuments, object } from "./objects.ts";
 import { runImport } from "./run-import.ts";
 

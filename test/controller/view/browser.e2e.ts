@@ -1,7 +1,7 @@
 /** Tests the status page in a browser: content, keyboard use, small and large screens, and light and dark themes. */
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
-import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/cluster.ts";
+import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/fixtures.ts";
 import { Chromium } from "./chromium.ts";
 import { serveExampleCluster } from "./example-cluster.ts";
 import { notAnnounced } from "./fixtures.ts";

@@ -2,7 +2,7 @@
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
-import { HEALTHY_CLUSTER, node, pool, service, vip } from "../../cli/cluster.ts";
+import { HEALTHY_CLUSTER, node, pool, service, vip } from "../../cli/fixtures.ts";
 import { bgpSpeaker, notAnnounced, withSpec } from "./fixtures.ts";
 import { type ServedPage, servePage } from "./page-server.ts";
 

@@ -3,7 +3,7 @@ import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
-import { speaker, vip } from "../../cli/cluster.ts";
+import { speaker, vip } from "../../cli/fixtures.ts";
 
 export function withSpec(object: Json, spec: JsonObject): Json {
   return { ...fields(object), spec: { ...fields(fields(object)["spec"]), ...spec } };

@@ -9,7 +9,7 @@ import { nodeOfLeaseKey } from "../../../lib/model/speaker-lease.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
-import { fakeApiFor, type Lists, vip } from "../../cli/cluster.ts";
+import { fakeApiFor, type Lists, vip } from "../../cli/fixtures.ts";
 
 export interface ServedPage {
   readonly url: string;

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from "@jest/globals";
 import { describeMoveReason } from "../../../controller/view/move-reasons.ts";
 import type { PageState } from "../../../controller/view/page-state.ts";
 import { MOVE_REASONS } from "../../../speaker/layer2/reasons.ts";
-import { controller, HEALTHY_CLUSTER, node, pool, speaker, vip } from "../../cli/cluster.ts";
+import { controller, HEALTHY_CLUSTER, node, pool, speaker, vip } from "../../cli/fixtures.ts";
 import { type ServedPage, servePage, vipAfterFailover } from "./page-server.ts";
 
 let shown: ServedPage | undefined;

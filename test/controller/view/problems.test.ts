@@ -1,6 +1,6 @@
 /** Tests that `status` reports each cause once, and says why an address is not announced. */
 import { describe, expect, test } from "@jest/globals";
-import { renderStatus } from "../../../cli/output/render.ts";
+import { renderStatus } from "../../../cli/output/status.ts";
 import { formatAffected } from "../../../controller/view/problems.ts";
 import { buildStatus, formatAnnouncers, type Status } from "../../../controller/view/status.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
@@ -13,7 +13,7 @@ import {
   service,
   speaker,
   vip,
-} from "../../cli/cluster.ts";
+} from "../../cli/fixtures.ts";
 import { bgpSpeaker, bgpVip, notAnnounced, withSpec } from "./fixtures.ts";
 
 const DOWN = { peer: "router", address: "10.0.0.1", reason: "Unreachable", message: "no response" };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
+import { parseServiceDetails, parseSliceDetails } from "../../../cli/cluster/service-details.ts";
 import { trafficLinks } from "../../../cli/explain/traffic.ts";
-import { parseServiceDetails, parseSliceDetails } from "../../../cli/service-details.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import type { ExternalTrafficPolicy, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { addressEndpoints, endpointExclusion, mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";

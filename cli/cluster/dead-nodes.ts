@@ -1,0 +1,84 @@
+/** Finds out which speakers, controllers and nodes are dead. In a healthy cluster this takes no extra request. */
+import { findDeadNodes } from "../../controller/view/dead-nodes.ts";
+import { type LeaseView, MISSED_RENEWAL_MS } from "../../controller/view/view.ts";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { apiPath, kubeletLeasePath } from "../../lib/kube/path.ts";
+import { parseMeta } from "../../lib/model/decode.ts";
+import { isRenewed, LEASE_EXPIRY_MS, parseRenewal, type Renewal } from "../../lib/model/speaker-lease.ts";
+import type { Session } from "../connect/session.ts";
+import { withProgress } from "../output/progress.ts";
+import { listItems, readCluster, readLeaseView, unlessForbidden } from "./read.ts";
+import { parseSliceDetails } from "./service-details.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+const POLL_INTERVAL_MS = 500;
+/** A Lease is observed once it has missed a renewal, so it has expired if it then stays unchanged for this long. */
+const OBSERVATION_MS = LEASE_EXPIRY_MS - MISSED_RENEWAL_MS;
+/** The key of the controller's Lease among those of the speakers, which are keyed by node. */
+const CONTROLLER = "";
+
+type Observer = Pick<Session, "api" | "sleep">;
+
+/**
+ * Like `readCluster`, and also finds the expired Leases. A renewal time that is close to this machine's clock is
+ * trusted. Any other means either a stopped process or a wrong clock, and only waiting for a renewal tells which.
+ */
+export async function observeCluster(observer: Observer, allowNotInstalled = false): Promise<Snapshot> {
+  const cluster = await readCluster(observer.api, allowNotInstalled);
+  const { expired, offsetsMs } = await withProgress("waiting for Lease renewals", awaitRenewals(observer, cluster));
+  const ageMs = (key: string): number => (expired.has(key) ? LEASE_EXPIRY_MS : 0);
+  const nodes = [...heldLeases(cluster).keys()].filter((key) => key !== CONTROLLER);
+  return {
+    // Addresses may have failed over during the wait.
+    ...(expired.size === 0 ? cluster : await readCluster(observer.api, allowNotInstalled)),
+    leaseAges: { controller: ageMs(CONTROLLER), speakers: new Map(nodes.map((node) => [node, ageMs(node)])) },
+    clockOffsetsMs: new Map(nodes.filter((node) => !expired.has(node)).map((node) => [node, offsetsMs.get(node) ?? 0])),
+  };
+}
+
+async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
+  const offsetMs = ({ renewTime }: Renewal, { wallMs }: LeaseView): number => Date.parse(renewTime) - wallMs;
+  const looksRecent = (lease: Renewal): boolean => Math.abs(offsetMs(lease, cluster)) <= MISSED_RENEWAL_MS;
+  const awaited = new Map([...heldLeases(cluster)].filter(([, lease]) => !looksRecent(lease)));
+  const offsetsMs = new Map<string, number>();
+  for (let waitedMs = 0; awaited.size > 0 && waitedMs < OBSERVATION_MS; waitedMs += POLL_INTERVAL_MS) {
+    await sleep(POLL_INTERVAL_MS);
+    const view = await readLeaseView(api, cluster.namespace);
+    for (const [key, lease] of heldLeases(view)) {
+      const before = awaited.get(key);
+      if (before === undefined || !isRenewed(before, lease)) continue;
+      awaited.delete(key);
+      offsetsMs.set(key, offsetMs(lease, view));
+    }
+  }
+  return { expired: new Set(awaited.keys()), offsetsMs };
+}
+
+/** Leaves out released Leases, whose process is known to have stopped. */
+function heldLeases({ speakers, controller }: LeaseView): ReadonlyMap<string, Renewal> {
+  const leases = new Map<string, Renewal>(speakers.map((lease) => [lease.node, lease]));
+  if (controller) leases.set(CONTROLLER, { instance: controller.holder, renewTime: controller.renewTime });
+  return new Map([...leases].filter(([, { instance }]) => instance !== ""));
+}
+
+/**
+ * Adds the kubelets' Leases, if a speaker's Lease has expired and the user may list them. They tell a dead node from a
+ * dead speaker.
+ */
+export async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
+  if (![...findDeadNodes(snapshot).values()].includes("speaker-lease")) return snapshot;
+  const leases = (await unlessForbidden(listItems(api, kubeletLeasePath()))) ?? [];
+  const renewTimes = leases.flatMap((raw) => {
+    const [node, renewTime] = [parseMeta(raw)?.name, parseRenewal(raw).renewTime];
+    return node === undefined || renewTime === "" ? [] : [[node, renewTime] as const];
+  });
+  return { ...snapshot, kubeletRenewTimes: new Map(renewTimes) };
+}
+
+/** Like `withKubeletLeases`, and also adds all EndpointSlices if a node seems dead and the user may list them. */
+export async function withEndpointsOnDeadNodes(api: KubeApi, cluster: Snapshot): Promise<Snapshot> {
+  const snapshot = await withKubeletLeases(api, cluster);
+  if (findDeadNodes(snapshot).size === 0) return snapshot;
+  const slices = (await unlessForbidden(listItems(api, apiPath("discovery.k8s.io/v1", "endpointslices")))) ?? [];
+  return { ...snapshot, slices: slices.flatMap((raw) => parseSliceDetails(raw) ?? []) };
+}

@@ -1,0 +1,248 @@
+/** Tests what move, drain, undrain, pin and renumber write to the cluster and print. */
+import { describe, expect, test } from "@jest/globals";
+import type { Session } from "../../../cli/connect/session.ts";
+import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../../cli/write/commands.ts";
+import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
+import type { KubeApi } from "../../../lib/kube/api.ts";
+import { asObject, fields, type Json } from "../../../lib/model/decode.ts";
+import {
+  fakeApiFor,
+  HEALTHY_CLUSTER,
+  type Lists,
+  node,
+  pool,
+  type ServiceParts,
+  service,
+  speaker,
+  vip,
+} from "../fixtures.ts";
+
+/** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
+function scene(
+  changes: Lists,
+  react: (lists: Record<string, readonly Json[]>, path: string) => void = () => undefined,
+) {
+  const lists: Record<string, readonly Json[]> = { ...HEALTHY_CLUSTER, ...changes };
+  const written: string[] = [];
+  const told: string[] = [];
+  const patch: KubeApi["patch"] = async (path, _type, body) => {
+    written.push(
+      `${path.split("/").slice(-2).join("/")} ${JSON.stringify(fields(fields(body)["metadata"])["annotations"])}`,
+    );
+    react(lists, path);
+    return body;
+  };
+  const get: KubeApi["get"] = async (path) => {
+    const [resource = "", name = ""] = path.split("/").slice(-2);
+    const one = lists[resource]?.find((object) => fields(fields(object)["metadata"])["name"] === name);
+    return asObject(one) ?? fakeApiFor(lists).get(path);
+  };
+  const forward = () => Promise.reject(new Error("nothing is forwarded"));
+  const session: WriteSession = {
+    dryRun: "none",
+    api: { ...fakeApiFor(lists), get, patch },
+    namespace: "default",
+    forward,
+    sleep: async () => undefined,
+  };
+  return { session, written, told, tell: (line: string) => void told.push(line) };
+}
+
+const drained = (name: string) => node(name, {}, { "berth.dev/drained": "" });
+const MOVED = { virtualips: [vip("10.0.0.10", "web", { holder: "n2" })] };
+
+test("move: ties the request to the observed holder record and reports when the move is done", async () => {
+  const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
+  await moveAddresses(session, "web", "n2", tell);
+  expect(written).toEqual(['virtualips/10.0.0.10 {"berth.dev/move-to":"n2/1"}']);
+  expect(told).toEqual(["10.0.0.10: n1 → n2"]);
+});
+
+test.each([
+  ["rejects an unknown node", "web", "n9", 'node "n9" not found. Available: n1, n2'],
+  ["rejects a Service without an address", "bare", "n2", "bare has no assigned address to move"],
+])("move: %s", async (_, what, to, problem) => {
+  const { session, written, tell } = scene({ services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")] });
+  await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
+  expect(written).toEqual([]);
+});
+
+test("move: rejects a drained node", async () => {
+  const { session, written, tell } = scene({ nodes: [node("n1"), drained("n2")] });
+  await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("First run: kubectl berth undrain n2");
+  expect(written).toEqual([]);
+});
+
+describe("move: a request that is not carried out", () => {
+  const path = "/metadata/annotations/berth.dev~1move-to";
+  const removal = [
+    { op: "test", path, value: "n2/1" },
+    { op: "remove", path },
+  ];
+
+  /** The VirtualIP keeps its holder and shows `request`. */
+  function stuck(request: string, sleep: Session["sleep"] = async () => undefined, canRemove = true) {
+    const held = fields(vip("10.0.0.10", "web", { holder: "n1" }));
+    const metadata = { ...fields(held["metadata"]), annotations: { "berth.dev/move-to": request } };
+    const { session, tell } = scene({ virtualips: [{ ...held, metadata }] });
+    const removals: Json[] = [];
+    const patch: KubeApi["patch"] = async (_path, type, body) => {
+      if (type === "json" && !canRemove) throw new Error("connection lost");
+      if (type === "json") removals.push(body);
+      return body;
+    };
+    return { removals, done: moveAddresses({ ...session, sleep, api: { ...session.api, patch } }, "web", "n2", tell) };
+  }
+
+  test.each([
+    ["a timeout", async () => undefined, "was cancelled: timed out after 10 s"],
+    ["an error", () => Promise.reject(new Error("broken")), "broken"],
+    ["a signal", async () => process.listeners("SIGINT").at(-1)?.("SIGINT"), "was cancelled: interrupted"],
+  ])("is removed after %s", async (_, sleep, message) => {
+    const { done, removals } = stuck("n2/1", sleep);
+    await expect(done).rejects.toThrow(message);
+    expect(removals).toEqual([removal]);
+  });
+
+  test("does not remove another user's request", async () => {
+    const { done, removals } = stuck("n3/1");
+    await expect(done).rejects.toThrow("was cancelled: timed out");
+    expect(removals).toEqual([]);
+  });
+
+  test("names the command if it cannot be removed", async () => {
+    await expect(stuck("n2/1", undefined, false).done).rejects.toThrow(
+      "kubectl annotate virtualip 10.0.0.10 berth.dev/move-to-",
+    );
+  });
+});
+
+test("drain marks the node and undrain removes the mark", async () => {
+  const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
+  await drainNode(session, "n1", tell);
+  await undrainNode(session, "n1", tell);
+  expect(written).toEqual([
+    expect.stringMatching(/^nodes\/n1 \{"berth.dev\/drained":"2/),
+    'nodes/n1 {"berth.dev/drained":null}',
+  ]);
+  expect(told).toEqual(["node/n1 drained", "node/n1 undrained"]);
+});
+
+test("pin: makes each Service request its current address", async () => {
+  const { session, written, told, tell } = scene({
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
+  });
+  await pinAddresses(session, false, tell);
+  expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
+  expect(told).toEqual(["default/web pinned to 10.0.0.10"]);
+  const elsewhere = scene({});
+  await pinAddresses({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.tell);
+  expect(elsewhere.written).toEqual([]);
+});
+
+test("renumber: moves Services that are outside the pool, unless they request their address explicitly", async () => {
+  const named = service("named", {
+    ip: "10.0.0.11",
+    annotations: { "berth.dev/ips": "10.0.0.11" },
+    told: ["Assigned", ""],
+  });
+  const changes = {
+    ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])],
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), named],
+    virtualips: [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("10.0.0.11", "named", { holder: "n1" })],
+    nodes: [node("n1")],
+    leases: [speaker("n1")],
+  };
+  const { session, written, told, tell } = scene(changes, (lists) => {
+    lists["virtualips"] = [vip("192.168.5.10", "web"), vip("10.0.0.11", "named", { holder: "n1" })];
+  });
+  await renumberPool(session, "lan", tell);
+  expect(written).toEqual([expect.stringMatching(/^services\/web \{"berth.dev\/renumber":"2/)]);
+  expect(told).toEqual([
+    "default/named not renumbered: it requests its address explicitly. Change the annotation or field that requests it",
+    "default/web: 10.0.0.10 → 192.168.5.10",
+  ]);
+  await expect(renumberPool(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
+});
+
+test("renumber: fails if a Service still has its old address at the end", async () => {
+  const { session, told, tell } = scene({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
+  await expect(renumberPool(session, "lan", tell)).rejects.toThrow(
+    "timed out after 60 s waiting for a new address for default/web",
+  );
+  expect(told).toEqual([]);
+});
+
+test("drain: fails if an address stays although another node is eligible", async () => {
+  const { session, told, tell } = scene({ nodes: [drained("n1"), node("n2")] });
+  await expect(drainNode(session, "n1", tell)).rejects.toThrow(
+    'timed out waiting for node "n1" to hand over 10.0.0.10',
+  );
+  expect(told).toEqual([]);
+});
+
+test.each([
+  ["there is no other node", [drained("n1")]],
+  ["the others are drained too", [drained("n1"), drained("n2")]],
+])("drain: an address stays where %s", async (_, nodes) => {
+  const { session, told, tell } = scene({ nodes });
+  await drainNode(session, "n1", tell);
+  expect(told).toEqual(["node/n1 still announces 10.0.0.10: no other node is eligible"]);
+});
+
+test.each<readonly [string, ServiceParts]>([
+  ["another address", { annotations: { "berth.dev/ips": "10.0.0.11" } }],
+  ["another address in spec.loadBalancerIP", { spec: { loadBalancerIP: "10.0.0.11" } }],
+  ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
+  ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
+])("pin: skips and reports a Service that requests %s", async (_, parts) => {
+  const { session, written, told, tell } = scene({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
+  await pinAddresses(session, false, tell);
+  expect(written).toEqual([]);
+  expect(told).toEqual([expect.stringContaining("default/web not pinned")]);
+});
+
+test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
+  ["only the family that left the pool", "10.0.0.10", {}, /"only-IPv6:2/],
+  ["IPv6 beside an IPv4 address requested by name", "10.0.0.10", { "berth.dev/ips": "10.0.0.10" }, /"only-IPv6:2/],
+  ["both families when both left", "10.0.0.20", {}, /renumber":"2/],
+])("renumber changes %s", async (_name, v4, annotations, value) => {
+  const changes = {
+    ippools: [pool("lan", [v4, "fd0b::1"])],
+    services: [service("web", { annotations, spec: { ipFamilies: ["IPv4", "IPv6"] } })],
+    virtualips: [vip("10.0.0.10", "web"), vip("fd0a::1", "web")],
+  };
+  const { session, written, told, tell } = scene(changes, (lists) => {
+    lists["virtualips"] = [vip(v4, "web"), vip("fd0b::1", "web")];
+  });
+  await renumberPool(session, "lan", tell);
+  expect(written).toEqual([expect.stringMatching(value)]);
+  expect(told).toEqual([`default/web: 10.0.0.10, fd0a::1 → ${v4}, fd0b::1`]);
+});
+
+test("renumber accepts a deleted pool whose addresses are still in use", async () => {
+  const { session, told, tell } = scene({ ippools: [pool("new", ["10.0.0.20"])] }, (lists) => {
+    const moved = fields(vip("10.0.0.20", "web"));
+    lists["virtualips"] = [{ ...moved, spec: { ...fields(moved["spec"]), pool: "new" } }];
+  });
+  await renumberPool(session, "lan", tell);
+  expect(told).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
+});
+
+describe("a Ready node whose speaker is not renewing its Lease", () => {
+  const CAUSE = /The speaker on n1 is not renewing its Lease.*kube-proxy's rules/;
+  const leases = [speaker("n1", 20_000), speaker("n2")];
+
+  test("drain names the likely cause", async () => {
+    const { session, tell } = scene({ leases, nodes: [drained("n1"), node("n2")] });
+    await expect(drainNode(session, "n1", tell)).rejects.toThrow(CAUSE);
+  });
+
+  test.each([
+    ["from", "n1", "n2"],
+    ["to", "n2", "n1"],
+  ])("a move %s it names the likely cause", async (_, holder, target) => {
+    const { session, tell } = scene({ leases, virtualips: [vip("10.0.0.10", "web", { holder })] });
+    await expect(moveAddresses(session, "web", target, tell)).rejects.toThrow(CAUSE);
+  });
+});
