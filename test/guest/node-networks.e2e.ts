@@ -1,7 +1,7 @@
 /** The speaker on real VLANs, bonds and IPVS, in a User Mode Linux guest (node n1). Needs root and `make image`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
-import { ROUND_MS, ROUNDS } from "../../speaker/layer2/frames/announcer.ts";
+import { ROUND_MS, ROUNDS } from "../../speaker/layer2/outgoing/announcer.ts";
 import { waitFor } from "../lab/host/run.ts";
 import { answeringMacs, captureAnnouncements, pingGuest, servingNode } from "./client.ts";
 import { GuestCluster } from "./cluster.ts";

@@ -103,9 +103,8 @@ export const shells: readonly string[] = [
   "speaker/lifecycle/{metrics-server,preflight}.ts",
   "speaker/layer2/sockets/**",
   "speaker/sockets/{libc,netlink,rtnetlink,poller,ping,router-solicitation,ip-socket,udp,wireless}.ts",
-  "speaker/layer2/frames/{interface-sockets,redirects}.ts",
   "speaker/layer2/multicast/{group-membership,mld-listeners}.ts",
-  "speaker/layer2/worker/{frame-worker,frame-loop,frame-port}.ts",
+  "speaker/layer2/worker/{frame-worker,frame-loop,frame-port,redirects}.ts",
 ];
 
 /**

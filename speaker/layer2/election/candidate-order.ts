@@ -9,7 +9,7 @@
  * declaration is called a verdict.
  */
 import { bestCandidates, type Candidate, type CandidateFilter, rankOf } from "../candidates/order.ts";
-import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
+import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
 import { TIMES } from "../times.ts";
 import { type ElectionContext, scheduleWake } from "./context.ts";
 import type { AddressState } from "./state.ts";

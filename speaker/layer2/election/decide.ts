@@ -33,10 +33,10 @@ import {
 } from "./context.ts";
 import { probeForForeignHost, trackIdleTime } from "./foreign-host-check.ts";
 import { continueHandOver, requiresImmediateWithdrawal } from "./hand-over.ts";
+import { runHolderRole } from "./holder.ts";
+import { runNamedRole } from "./named.ts";
 import { reannounceAfterTakeOverRace, sendDefenceIfDue } from "./received-frames.ts";
-import { runHolderRole } from "./roles/holder.ts";
-import { runNamedRole } from "./roles/named.ts";
-import { runStandbyRole } from "./roles/standby.ts";
+import { runStandbyRole } from "./standby.ts";
 import { recordTakeOver } from "./take-over.ts";
 
 type Role =

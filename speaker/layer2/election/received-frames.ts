@@ -10,7 +10,7 @@
  * `isDueElseWake` returns whether a time has been reached. If not, it schedules the election to run again then.
  */
 import { compareCandidates } from "../candidates/order.ts";
-import { FRAMES_PER_SECOND } from "../frames/announcer.ts";
+import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { requestRead } from "./api-calls.ts";

@@ -9,7 +9,7 @@
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { ProbeRequest } from "../frames/prober.ts";
+import type { ProbeRequest } from "../outgoing/prober.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";

@@ -1,6 +1,6 @@
 import type { Logger } from "../../../lib/runtime/log.ts";
-import { initialDropLog, stepDropLog } from "../frames/drops.ts";
-import type { FromWorker } from "../frames/messages.ts";
+import { initialDropLog, stepDropLog } from "../responder/drops.ts";
+import type { FromWorker } from "../worker/messages.ts";
 
 /**
  * Logs invalid ARP and NDP frames that the speaker (Berth's per-node process) dropped, at most once a minute. The log

@@ -16,20 +16,20 @@ import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
 import { estimateWallClocks } from "../../lease/peer-clocks.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Effect } from "../election/types.ts";
-import type { FromWorker, ToWorker } from "../frames/messages.ts";
 import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
 import { announceHeldAddressesOnce } from "../node/table.ts";
+import type { FromWorker, ToWorker } from "../worker/messages.ts";
 import { CandidateLog } from "./candidate-log.ts";
 import { CONCURRENT_RECORD_CALLS_MAX, ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import { DropLog } from "./drop-log.ts";
 import { EventWriter } from "./event-writer.ts";
-import { KernelReader } from "./host/kernel-reader.ts";
-import { WirelessWarning } from "./host/wireless-warning.ts";
+import { KernelReader } from "./kernel-reader.ts";
 import { KubeletLeaseReader } from "./kubelet-lease-reader.ts";
 import { FrameCounters, failoverSeconds, fences, moves, recordCalls, withdrawals } from "./metrics.ts";
 import { type CompareAndSet, readRecord, writeCondition, writeRecord } from "./record-api.ts";
 import { Runner } from "./runner.ts";
 import { failoverDurationMs, StateReporter } from "./state-reporter.ts";
+import { WirelessWarning } from "./wireless-warning.ts";
 
 /** The main thread's connection to the frame worker: a FramePort, or a fake in tests. */
 export interface FramePortLike {

@@ -20,9 +20,9 @@ import {
   SOL_PACKET,
 } from "../../sockets/libc.ts";
 import type { Link } from "../../sockets/link.ts";
-import type { Counters } from "../frames/counters.ts";
-import type { InterfaceSockets, OpenInterface } from "../frames/interface-sockets.ts";
 import { type GroupBits, RECORDS_PER_REPORT } from "../packet/mld.ts";
+import type { Counters } from "../responder/counters.ts";
+import type { InterfaceSockets, OpenInterface } from "../sockets/interface-sockets.ts";
 import { groupBitsOfKey, interfaceIndexOfKey, MEMBERSHIP_BYTES, planGroups, writeMembership } from "./group-plan.ts";
 import { MldListeners } from "./mld-listeners.ts";
 

@@ -14,8 +14,6 @@
 import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../../lib/runtime/random.ts";
 import type { Link } from "../../sockets/link.ts";
-import type { Counters } from "../frames/counters.ts";
-import type { InterfaceSockets, OpenInterface } from "../frames/interface-sockets.ts";
 import { ETHERNET_HEADER_BYTES } from "../packet/ethernet.ts";
 import {
   decodeMldQuery,
@@ -24,7 +22,9 @@ import {
   writeMld1Message,
   writeMld2Report,
 } from "../packet/mld.ts";
+import type { Counters } from "../responder/counters.ts";
 import { FrameBatch } from "../sockets/frame-batch.ts";
+import type { InterfaceSockets, OpenInterface } from "../sockets/interface-sockets.ts";
 import { unusedGroups } from "./group-plan.ts";
 import {
   createListener,

@@ -18,7 +18,6 @@ import {
 } from "../candidates/kernel-replies.ts";
 import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
 import type { Input } from "../election/types.ts";
-import type { FromWorker } from "../frames/messages.ts";
 import { withoutPath } from "../peers/broken-paths.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
 import { onKubeletLease } from "../peers/cut-off.ts";
@@ -26,6 +25,7 @@ import { pathKey } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
 import { keepPathsWithCarrier, onVerdict } from "../peers/verdicts.ts";
 import { onScanProbeResult } from "../scan/scan.ts";
+import type { FromWorker } from "../worker/messages.ts";
 import { type Batch, queueInput } from "./batch.ts";
 import { publishedInterfaces } from "./node-info.ts";
 import { FULL_RELIST_INTERVAL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";

@@ -26,13 +26,14 @@ import type { ReversePathDrop } from "../candidates/reverse-path.ts";
 import type { SameSegmentPairs } from "../candidates/segments.ts";
 import type { AddressState } from "../election/state.ts";
 import type { Effect, ReadResult, SpeakerView, WriteResult } from "../election/types.ts";
-import type { FromWorker, TableEntry, ToWorker } from "../frames/messages.ts";
 import type { BrokenPaths } from "../peers/broken-paths.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
+import type { TableEntry } from "../responder/address-index.ts";
 import type { ScanState } from "../scan/scan.ts";
+import type { FromWorker, ToWorker } from "../worker/messages.ts";
 
 export interface SpeakerState {
   readonly node: string;

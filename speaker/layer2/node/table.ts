@@ -9,8 +9,9 @@
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
-import type { TableEntry, ToWorker } from "../frames/messages.ts";
 import type { MoveReason } from "../reasons.ts";
+import type { TableEntry } from "../responder/address-index.ts";
+import type { ToWorker } from "../worker/messages.ts";
 
 type Announce = Extract<ToWorker, { type: "announce" }>;
 

@@ -5,13 +5,15 @@
  * - Listened addresses. The worker tells the main thread when another host announces one of them.
  * - Probed addresses. The worker must recognise the replies to its probes for them.
  */
-import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../frames/address-index.ts";
-import type { AnnounceRequest } from "../frames/announcer.ts";
-import { createMacSet } from "../frames/mac-set.ts";
-import type { TableEntry, ToWorker } from "../frames/messages.ts";
-import type { ProbeRequest } from "../frames/prober.ts";
+
 import { groupKey } from "../multicast/group-plan.ts";
+import type { AnnounceRequest } from "../outgoing/announcer.ts";
+import type { ProbeRequest } from "../outgoing/prober.ts";
+import type { TableEntry } from "../responder/address-index.ts";
+import { type AddressIndex, buildIndex, EMPTY_INDEX, parseAddressBytes } from "../responder/address-index.ts";
+import { createMacSet } from "../responder/mac-set.ts";
 import type { LostAddress } from "./fence.ts";
+import type { ToWorker } from "./messages.ts";
 
 /**
  * After duplicate address detection finds an address free, it is usually added to the table. Its multicast group is

@@ -9,9 +9,12 @@
  * announcement. With a stalled main thread, both nodes would otherwise reply for 3 s, until the worker stops all
  * replies for lack of messages from the main thread.
  */
-import type { ClaimKind, FromWorker, TableEntry } from "../frames/messages.ts";
+
+import type { TableEntry } from "../responder/address-index.ts";
+import type { ClaimKind } from "../responder/responder.ts";
 import type { AddressTable } from "./address-table.ts";
 import type { LostAddress } from "./fence.ts";
+import type { FromWorker } from "./messages.ts";
 import { OWN_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /**

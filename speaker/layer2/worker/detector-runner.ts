@@ -14,10 +14,10 @@ import type {
   DetectorReply,
   WatchPlan,
 } from "../detector/types.ts";
-import type { Counters } from "../frames/counters.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../frames/interface-sockets.ts";
-import type { FromWorker } from "../frames/messages.ts";
-import { writeDetectorProbe } from "../frames/outgoing-frames.ts";
+import { writeDetectorProbe } from "../outgoing/outgoing-frames.ts";
+import type { Counters } from "../responder/counters.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
+import type { FromWorker } from "./messages.ts";
 import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /** Further alarms in the same loop iteration add no information. */

@@ -14,16 +14,12 @@ import { bootMs } from "../../sockets/libc.ts";
 import type { Link } from "../../sockets/link.ts";
 import { Poller } from "../../sockets/poller.ts";
 import { Rtnetlink } from "../../sockets/rtnetlink.ts";
-import type { AnnounceRequest } from "../frames/announcer.ts";
-import { Counters } from "../frames/counters.ts";
-import { type FrameHandler, InterfaceSockets, type OpenInterface } from "../frames/interface-sockets.ts";
-import type { FromWorker, ToWorker } from "../frames/messages.ts";
-import type { ProbeReply } from "../frames/prober.ts";
-import { RedirectCorrector } from "../frames/redirects.ts";
-import type { AddressClaim } from "../frames/responder.ts";
-import { SameSegmentDetector } from "../frames/same-segment.ts";
-import { FrameSender, type ProbeResult } from "../frames/sender.ts";
 import { GroupMembership } from "../multicast/group-membership.ts";
+import type { AnnounceRequest } from "../outgoing/announcer.ts";
+import type { ProbeReply } from "../outgoing/prober.ts";
+import { Counters } from "../responder/counters.ts";
+import type { AddressClaim } from "../responder/responder.ts";
+import { type FrameHandler, InterfaceSockets, type OpenInterface } from "../sockets/interface-sockets.ts";
 import { AddressTable } from "./address-table.ts";
 import { ConflictMonitor } from "./conflict-monitor.ts";
 import { DetectorRunner } from "./detector-runner.ts";
@@ -37,7 +33,11 @@ import {
   stepFence,
 } from "./fence.ts";
 import { Inbox } from "./inbox.ts";
+import type { FromWorker, ToWorker } from "./messages.ts";
 import { ObservedAnnouncements } from "./observed-announcements.ts";
+import { RedirectCorrector } from "./redirects.ts";
+import { SameSegmentDetector } from "./same-segment.ts";
+import { FrameSender, type ProbeResult } from "./sender.ts";
 import { SocketFailures } from "./socket-failures.ts";
 
 const MAX_POLL_MS = 50;

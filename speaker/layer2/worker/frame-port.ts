@@ -5,7 +5,7 @@
 import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../../lib/runtime/errors.ts";
-import type { FromWorker, ToWorker } from "../frames/messages.ts";
+import type { FromWorker, ToWorker } from "./messages.ts";
 import { MAX_MISSED_TICKS, WorkerWatchdog } from "./worker-watchdog.ts";
 
 const ALIVE_INTERVAL_MS = 1000;

@@ -4,9 +4,9 @@
  * previous one of its kind, so only the last is kept.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
-import type { AnnounceRequest } from "../frames/announcer.ts";
-import type { ToWorker } from "../frames/messages.ts";
-import type { ProbeRequest } from "../frames/prober.ts";
+import type { AnnounceRequest } from "../outgoing/announcer.ts";
+import type { ProbeRequest } from "../outgoing/prober.ts";
+import type { ToWorker } from "./messages.ts";
 
 type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
 

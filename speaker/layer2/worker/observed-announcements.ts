@@ -2,8 +2,8 @@
  * Collects other hosts' announcements (gratuitous ARP and unsolicited NA) of addresses that this node does not announce
  * itself. They tell a node that is waiting to take an address over that another node has already done so.
  */
-import type { Counters } from "../frames/counters.ts";
-import type { Announcement } from "../frames/messages.ts";
+import type { Counters } from "../responder/counters.ts";
+import type { Announcement } from "./messages.ts";
 import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
 /** A repeated announcement from the same MAC within this time is not reported again. */

@@ -1,4 +1,4 @@
-import type { ClaimKind } from "../frames/messages.ts";
+import type { ClaimKind } from "../responder/responder.ts";
 
 /**
  * How many of other hosts' ARP and NDP frames the worker thread reports to the main thread per second, so that a flood

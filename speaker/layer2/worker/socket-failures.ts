@@ -1,5 +1,5 @@
 /** Tracks the interfaces whose sockets could not be opened, and reports changes. */
-import type { FromWorker } from "../frames/messages.ts";
+import type { FromWorker } from "./messages.ts";
 
 export class SocketFailures {
   /** Error messages by interface name. Bounded by the node's links. */

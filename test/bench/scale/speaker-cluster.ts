@@ -12,9 +12,9 @@ import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import { type InterfaceInfo, usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { rendezvousWeight } from "../../../speaker/layer2/candidates/rendezvous.ts";
-import type { FromWorker, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
 import { Layer2Speaker } from "../../../speaker/layer2/io/layer2-speaker.ts";
 import type { SpeakerInput } from "../../../speaker/layer2/node/state.ts";
+import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 import { link, macOf, nodeObject, serviceAddress, speakerLease, virtualIP } from "../../sim/world/objects.ts";
 
 export interface Shape {

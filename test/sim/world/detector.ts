@@ -4,7 +4,7 @@
  */
 import { createDetector, stepDetector } from "../../../speaker/layer2/detector/detector.ts";
 import type { DetectorInput } from "../../../speaker/layer2/detector/types.ts";
-import type { FromWorker } from "../../../speaker/layer2/frames/messages.ts";
+import type { FromWorker } from "../../../speaker/layer2/worker/messages.ts";
 import type { Mutation } from "../mutation/mutation.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Time } from "./timeline.ts";

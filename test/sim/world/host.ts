@@ -3,7 +3,7 @@
  * 7.3.2), and handles gratuitous ARP and unsolicited NA as Linux was measured to. It continuously sends packets to
  * every address and tracks how long they get no response.
  */
-import type { AnnouncementForm } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import type { AnnouncementForm } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Timeline } from "./timeline.ts";
 

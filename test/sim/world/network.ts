@@ -1,6 +1,6 @@
 /** The simulated switch: which hosts can reach each other, and which frames are lost, duplicated or delayed. */
 import type { DetectorProbe } from "../../../speaker/layer2/detector/types.ts";
-import type { AnnouncementForm } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import type { AnnouncementForm } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import type { Requester } from "./frame.ts";
 import type { SimHost } from "./host.ts";
 import { addressOf, gatewayOn, interfaceOn, linkLocalOf, macOf } from "./objects.ts";

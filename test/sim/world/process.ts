@@ -1,10 +1,10 @@
 /** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
 import type { Random } from "../../../lib/runtime/random.ts";
-import type { FromWorker } from "../../../speaker/layer2/frames/messages.ts";
 import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inputs.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
+import type { FromWorker } from "../../../speaker/layer2/worker/messages.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
 import { checkAnnounceStarts } from "../invariants/announce-start.ts";

@@ -1,9 +1,9 @@
 /**
  * Sends a simulated worker's announcements and probes, using the real announcer and prober over the simulated network.
  */
-import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/layer2/frames/announcer.ts";
-import type { FromWorker, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
-import { createProber, type ProberInput, stepProber } from "../../../speaker/layer2/frames/prober.ts";
+import { type AnnouncerInput, createAnnouncer, stepAnnouncer } from "../../../speaker/layer2/outgoing/announcer.ts";
+import { createProber, type ProberInput, stepProber } from "../../../speaker/layer2/outgoing/prober.ts";
+import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 import type { Mutation } from "../mutation/mutation.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Time } from "./timeline.ts";

@@ -2,11 +2,11 @@
  * A frame worker without sockets. It runs the real fence, table, announcer, prober and detector, in the same order as
  * the real frame loop, over the simulated network.
  */
-import { Counters } from "../../../speaker/layer2/frames/counters.ts";
-import type { ToWorker } from "../../../speaker/layer2/frames/messages.ts";
+import { Counters } from "../../../speaker/layer2/responder/counters.ts";
 import { AddressTable } from "../../../speaker/layer2/worker/address-table.ts";
 import { ConflictMonitor } from "../../../speaker/layer2/worker/conflict-monitor.ts";
 import { createFence, type FenceEffect, type FenceInput, mayReply } from "../../../speaker/layer2/worker/fence.ts";
+import type { ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 import { ObservedAnnouncements } from "../../../speaker/layer2/worker/observed-announcements.ts";
 import { ReceivedFrames } from "../invariants/announce-start.ts";
 import { stepMutatedFence } from "../mutation/mutation.ts";

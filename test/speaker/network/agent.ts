@@ -7,9 +7,9 @@
  */
 import { createInterface } from "node:readline";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import type { FromWorker, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
 import { DropLog } from "../../../speaker/layer2/io/drop-log.ts";
 import { FramePort } from "../../../speaker/layer2/worker/frame-port.ts";
+import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 
 export type AgentMessage =
   | FromWorker

@@ -3,7 +3,7 @@
  * root.
  */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
-import { writeAnnouncement } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import { writeAnnouncement } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import {
   ALL,
   agent,

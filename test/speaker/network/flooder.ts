@@ -2,7 +2,7 @@
  * Sends seeded mutated, forged and some valid frames to the node as fast as it can. Arguments: interface index, the
  * node's MAC, seed, milliseconds. Prints the number sent: 0 at the start, and the total at the end.
  */
-import { writeAnnouncement } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import { writeAnnouncement } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import { BATCH_FRAMES, FrameBatch } from "../../../speaker/layer2/sockets/frame-batch.ts";
 import { AF_PACKET, checkSyscall, libc, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
 import { hex } from "../layer2/packet/fixtures.ts";

@@ -2,8 +2,10 @@
  * The shared setup of the network tests: the worker under test, a test host that captures its frames, and helpers that
  * send requests.
  */
-import type { FromWorker, TableEntry, ToWorker } from "../../../speaker/layer2/frames/messages.ts";
+
 import { decodeNd, type NdMessage } from "../../../speaker/layer2/packet/ndp-codec.ts";
+import type { TableEntry } from "../../../speaker/layer2/responder/address-index.ts";
+import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 import { hex } from "../layer2/packet/fixtures.ts";
 import type { AgentMessage } from "./agent.ts";
 import {

@@ -4,7 +4,7 @@
  */
 import { createInterface } from "node:readline";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
-import { KernelReader } from "../../../speaker/layer2/io/host/kernel-reader.ts";
+import { KernelReader } from "../../../speaker/layer2/io/kernel-reader.ts";
 import { Rtnetlink } from "../../../speaker/sockets/rtnetlink.ts";
 
 export interface KernelReport {

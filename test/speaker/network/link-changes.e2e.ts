@@ -1,6 +1,6 @@
 /** Link changes while addresses are held, and MLD reports to switches; see frame-worker.e2e.ts. Needs root. */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
-import { writeAnnouncement } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import { writeAnnouncement } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import {
   ALL,
   agent,

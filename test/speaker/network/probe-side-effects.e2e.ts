@@ -3,7 +3,7 @@
  * root.
  */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { writeDetectorProbe } from "../../../speaker/layer2/frames/outgoing-frames.ts";
+import { writeDetectorProbe } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import { frameOf, setUpNetwork, tearDownNetwork, testHost, VIP6 } from "./harness.ts";
 import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, run, sleep } from "./namespaces.ts";
 

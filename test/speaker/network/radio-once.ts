@@ -3,8 +3,8 @@
  * kernel.
  */
 import { execFileSync } from "node:child_process";
-import { Counters } from "../../../speaker/layer2/frames/counters.ts";
-import { InterfaceSockets } from "../../../speaker/layer2/frames/interface-sockets.ts";
+import { Counters } from "../../../speaker/layer2/responder/counters.ts";
+import { InterfaceSockets } from "../../../speaker/layer2/sockets/interface-sockets.ts";
 
 const shown = (): { readonly ifindex: number; readonly address: string; readonly promiscuity: number } =>
   JSON.parse(execFileSync("ip", ["-details", "-json", "link", "show", "eth0"], { encoding: "utf8" }))[0];

@@ -6,7 +6,7 @@ import {
   parseLocalRoutes,
   parseNetworkRanges,
 } from "../../../../speaker/layer2/candidates/kernel-replies.ts";
-import { readKernelSetting } from "../../../../speaker/layer2/io/host/kernel-settings.ts";
+import { readKernelSetting } from "../../../../speaker/layer2/io/kernel-settings.ts";
 import type { Link, LinkAddress } from "../../../../speaker/sockets/link.ts";
 import { virtualIP } from "../../../sim/world/objects.ts";
 

@@ -11,11 +11,11 @@ import {
   NO_SAME_SEGMENT_PAIRS,
   retainValidPairs,
 } from "../../../../speaker/layer2/candidates/segments.ts";
-import type { FromWorker, ToWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerInput, SpeakerState, SpeakerStep } from "../../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../../speaker/layer2/node/step.ts";
 import { reachedPathsWithCarrier, segmentNames } from "../../../../speaker/layer2/peers/segment-names.ts";
+import type { FromWorker, ToWorker } from "../../../../speaker/layer2/worker/messages.ts";
 import type { Link } from "../../../../speaker/sockets/link.ts";
 import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from "../../../sim/world/objects.ts";
 

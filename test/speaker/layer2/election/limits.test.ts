@@ -4,7 +4,7 @@
 import { describe, expect, test } from "@jest/globals";
 import type { VirtualIP } from "../../../../lib/model/virtual-ip.ts";
 import type { Effect, Input } from "../../../../speaker/layer2/election/types.ts";
-import { createProber, stepProber } from "../../../../speaker/layer2/frames/prober.ts";
+import { createProber, stepProber } from "../../../../speaker/layer2/outgoing/prober.ts";
 import { nodeObject } from "../../../sim/world/objects.ts";
 import {
   FOREIGN,

@@ -3,8 +3,8 @@ import { expect, test } from "@jest/globals";
 import type { KubeApi } from "../../../../lib/kube/api.ts";
 import { systemClock } from "../../../../lib/runtime/clock.ts";
 import { createLogger } from "../../../../lib/runtime/log.ts";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import { Layer2Speaker } from "../../../../speaker/layer2/io/layer2-speaker.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 
 function shell() {
   let tell: (message: FromWorker) => void = () => {};

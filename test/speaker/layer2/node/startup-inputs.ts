@@ -1,7 +1,7 @@
 /** The inputs that bring a speaker to a synced state. This node is n1, and n2 is a live peer. */
 import type { SpeakerLease } from "../../../../lib/model/speaker-lease.ts";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import type { SpeakerInput } from "../../../../speaker/layer2/node/state.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 import { endpointsOn, link, macOf, nodeObject, SERVICE, speakerLease, virtualIP } from "../../../sim/world/objects.ts";
 
 export const ADDRESS = "10.0.0.100";

@@ -4,7 +4,12 @@
  * fuzz.ts for longer runs.
  */
 import { describe, expect, test } from "@jest/globals";
-import { buildIndex } from "../../../../speaker/layer2/frames/address-index.ts";
+import { type ArpDropReason, decodeArp, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
+import { decodeEthernet, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
+import { type NdDrop, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
+import { decodeNd, encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
+import { readRedirect } from "../../../../speaker/layer2/packet/redirect.ts";
+import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
 import {
   detectAlarm,
   detectClaim,
@@ -12,12 +17,7 @@ import {
   type ResponderDrop,
   replyBytes,
   respond,
-} from "../../../../speaker/layer2/frames/responder.ts";
-import { type ArpDropReason, decodeArp, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
-import { decodeEthernet, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
-import { type NdDrop, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
-import { decodeNd, encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
-import { readRedirect } from "../../../../speaker/layer2/packet/redirect.ts";
+} from "../../../../speaker/layer2/responder/responder.ts";
 import { type Echo, encodeEchoRequest, isEchoReply } from "../../../../speaker/sockets/icmp-echo.ts";
 import { longTest } from "../../../long-test.ts";
 import { hex, toHex } from "./fixtures.ts";

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "@jest/globals";
-import { isMalformed } from "../../../../speaker/layer2/frames/drops.ts";
 import { icmpv6Checksum } from "../../../../speaker/layer2/packet/icmpv6.ts";
 import {
   decodeMldQuery,
@@ -10,6 +9,7 @@ import {
   writeMld1Message,
   writeMld2Report,
 } from "../../../../speaker/layer2/packet/mld.ts";
+import { isMalformed } from "../../../../speaker/layer2/responder/drops.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 import { changedMld as changed, IP, MLD } from "./mld-frames.ts";
 

@@ -2,12 +2,12 @@
  * On which interfaces this node gets replies: what it publishes in its Lease, and when it considers itself isolated.
  */
 import { describe, expect, test } from "@jest/globals";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerInput, SpeakerState } from "../../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../../speaker/layer2/node/step.ts";
 import { connectivityForElection, connectivityToPublish } from "../../../../speaker/layer2/peers/connectivity.ts";
 import { isolatedInterfaces } from "../../../../speaker/layer2/peers/verdicts.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from "../../../sim/world/objects.ts";
 
 const ADDRESS = "10.0.0.100";

@@ -1,9 +1,9 @@
 /** How long the main thread relies on the failure detector's verdicts. */
 import { describe, expect, test } from "@jest/globals";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerState } from "../../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../../speaker/layer2/node/step.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 import { link } from "../../../sim/world/objects.ts";
 
 const VERDICT: FromWorker = {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "@jest/globals";
-import { Counters } from "../../../../speaker/layer2/frames/counters.ts";
 import {
   GROUPS_PER_SOCKET,
   groupKey,
@@ -9,6 +8,7 @@ import {
   unusedGroups,
   writeMembership,
 } from "../../../../speaker/layer2/multicast/group-plan.ts";
+import { Counters } from "../../../../speaker/layer2/responder/counters.ts";
 import { AddressTable } from "../../../../speaker/layer2/worker/address-table.ts";
 import { Inbox } from "../../../../speaker/layer2/worker/inbox.ts";
 import { ObservedAnnouncements } from "../../../../speaker/layer2/worker/observed-announcements.ts";

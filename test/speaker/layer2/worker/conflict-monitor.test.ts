@@ -1,11 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
 import { AddressTable } from "../../../../speaker/layer2/worker/address-table.ts";
 import {
   ConflictMonitor,
   MAIN_ACK_TIMEOUT_MS,
   NEW_ADDRESS_GRACE_MS,
 } from "../../../../speaker/layer2/worker/conflict-monitor.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 
 const ADDRESS = "10.0.0.100";
 const OTHER = "10.0.0.101";

@@ -6,7 +6,7 @@ import {
   createAnnouncer,
   ROUND_MS,
   stepAnnouncer,
-} from "../../../../speaker/layer2/frames/announcer.ts";
+} from "../../../../speaker/layer2/outgoing/announcer.ts";
 import { longTest } from "../../../long-test.ts";
 
 const v4 = (address: string, name = "eth0"): AnnounceRequest => ({ address, family: 4, interface: name });

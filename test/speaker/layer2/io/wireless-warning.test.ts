@@ -1,7 +1,7 @@
 import { expect, test } from "@jest/globals";
-import { type Logger, silentLogger } from "../../../../../lib/runtime/log.ts";
-import { renderMetrics } from "../../../../../lib/runtime/metrics.ts";
-import { WirelessWarning } from "../../../../../speaker/layer2/io/host/wireless-warning.ts";
+import { type Logger, silentLogger } from "../../../../lib/runtime/log.ts";
+import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
+import { WirelessWarning } from "../../../../speaker/layer2/io/wireless-warning.ts";
 
 const shown = async () =>
   (await renderMetrics()).split("\n").find((line) => line.startsWith("berth_speaker_wireless_interfaces "));

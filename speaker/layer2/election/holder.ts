@@ -5,14 +5,14 @@
  * replies from any host. A drained node has been annotated by an operator to give up its addresses. A move is voluntary
  * if this node could keep the address, but another node is preferred or healthier.
  */
-import { isDrainedAndReplaceable } from "../../candidates/order.ts";
-import type { ExclusionReason } from "../../reasons.ts";
-import { TIMES } from "../../times.ts";
-import { claimAddress, handOverTo } from "../api-calls.ts";
-import { bestSuccessor, ownCandidate } from "../candidate-order.ts";
-import { type ElectionContext, isDueElseWake, stopAnnouncing } from "../context.ts";
-import { handOverReason } from "../hand-over.ts";
-import { considerVoluntaryMove } from "../voluntary-moves.ts";
+import { isDrainedAndReplaceable } from "../candidates/order.ts";
+import type { ExclusionReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { claimAddress, handOverTo } from "./api-calls.ts";
+import { bestSuccessor, ownCandidate } from "./candidate-order.ts";
+import { type ElectionContext, isDueElseWake, stopAnnouncing } from "./context.ts";
+import { handOverReason } from "./hand-over.ts";
+import { considerVoluntaryMove } from "./voluntary-moves.ts";
 
 export function runHolderRole(context: ElectionContext): void {
   const { state, placement } = context;

@@ -51,7 +51,16 @@ import {
 import { NA_BARE_FRAME_BYTES, NA_FRAME_BYTES, writeSolicitedAdvertisement } from "../packet/ndp-codec.ts";
 import { type AddressIndex, findV4, findV6, type IndexedAddress } from "./address-index.ts";
 import { hasMac } from "./mac-set.ts";
-import type { ClaimKind } from "./messages.ts";
+
+/**
+ * The kind of frame that another host sent about an address:
+ * - "announcement": a gratuitous ARP or unsolicited NA.
+ * - "answer": a reply for the address.
+ * - "probe": a duplicate address probe.
+ * - "instead": a reply to the failure detector from an unexpected node. The detector probed an address of unresponsive
+ *   node A, and node B replied because it has taken the address over.
+ */
+export type ClaimKind = "announcement" | "answer" | "probe" | "instead";
 
 export type ResponderDrop =
   | EthernetDrop

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
-import type { InterfaceSockets, OutgoingFrame } from "../../../../speaker/layer2/frames/interface-sockets.ts";
-import type { FromWorker } from "../../../../speaker/layer2/frames/messages.ts";
-import { SameSegmentDetector } from "../../../../speaker/layer2/frames/same-segment.ts";
-import { findSendingSibling, findSiblings } from "../../../../speaker/layer2/frames/siblings.ts";
+import { findSendingSibling, findSiblings } from "../../../../speaker/layer2/responder/siblings.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../../../../speaker/layer2/sockets/interface-sockets.ts";
+import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
+import { SameSegmentDetector } from "../../../../speaker/layer2/worker/same-segment.ts";
 
 const eth0 = { name: "eth0", mac: "02:00:00:00:00:01" };
 const eth1 = { name: "eth1", mac: "fe:00:00:00:00:02" };

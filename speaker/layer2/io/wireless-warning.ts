@@ -5,9 +5,9 @@
  * or never.
  */
 import { existsSync } from "node:fs";
-import type { Logger } from "../../../../lib/runtime/log.ts";
-import { isWireless } from "../../../sockets/wireless.ts";
-import { wirelessInterfaces } from "../metrics.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import { isWireless } from "../../sockets/wireless.ts";
+import { wirelessInterfaces } from "./metrics.ts";
 
 export class WirelessWarning {
   readonly #log: Logger;

@@ -11,14 +11,10 @@
  */
 import type { Link } from "../../sockets/link.ts";
 import type { Verdict, WatchPlan } from "../detector/types.ts";
+import type { ProbeRequest } from "../outgoing/prober.ts";
 import type { MoveReason } from "../reasons.ts";
-import type { ProbeRequest } from "./prober.ts";
-
-/** An address that this node announces. */
-export interface TableEntry {
-  readonly address: string;
-  readonly interface: string;
-}
+import type { TableEntry } from "../responder/address-index.ts";
+import type { ClaimKind } from "../responder/responder.ts";
 
 export type ToWorker =
   /** The complete set of addresses to announce. The worker confirms the generation with `applied`. */
@@ -168,13 +164,3 @@ export interface Announcement {
   readonly interface: string;
   readonly mac: string;
 }
-
-/**
- * The kind of frame that another host sent about an address:
- * - "announcement": a gratuitous ARP or unsolicited NA.
- * - "answer": a reply for the address.
- * - "probe": a duplicate address probe.
- * - "instead": a reply to the failure detector from an unexpected node. The detector probed an address of unresponsive
- *   node A, and node B replied because it has taken the address over.
- */
-export type ClaimKind = "announcement" | "answer" | "probe" | "instead";

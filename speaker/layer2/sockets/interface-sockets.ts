@@ -11,12 +11,10 @@ import { isWireless } from "../../sockets/wireless.ts";
 import { arpFilter, ndFilter } from "../packet/bpf.ts";
 import { ETHER_TYPE_ARP, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES } from "../packet/ethernet.ts";
 import { IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_HOP_BY_HOP } from "../packet/ipv6.ts";
-import { BATCH_FRAMES, FrameBatch } from "../sockets/frame-batch.ts";
-import { PacketSocket } from "../sockets/packet-socket.ts";
-import type { AddressIndex } from "./address-index.ts";
-import type { Counters } from "./counters.ts";
-import { isMalformed } from "./drops.ts";
-import { MalformedSenders } from "./malformed-senders.ts";
+import type { AddressIndex } from "../responder/address-index.ts";
+import type { Counters } from "../responder/counters.ts";
+import { isMalformed } from "../responder/drops.ts";
+import { MalformedSenders } from "../responder/malformed-senders.ts";
 import {
   type AddressClaim,
   type BroadcastRequest,
@@ -26,8 +24,10 @@ import {
   type ReceivingInterface,
   replyBytes,
   respond,
-} from "./responder.ts";
-import { findSendingSibling, findSiblings, type Sibling } from "./siblings.ts";
+} from "../responder/responder.ts";
+import { findSendingSibling, findSiblings, type Sibling } from "../responder/siblings.ts";
+import { BATCH_FRAMES, FrameBatch } from "./frame-batch.ts";
+import { PacketSocket } from "./packet-socket.ts";
 
 /** Fits a standard Ethernet frame. ARP and NDP messages are much shorter. */
 const RECEIVE_SLOT_BYTES = 1536;

@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { createMacSet, hasMac } from "../../../../speaker/layer2/frames/mac-set.ts";
+import { createMacSet, hasMac } from "../../../../speaker/layer2/responder/mac-set.ts";
 import { hex } from "../packet/fixtures.ts";
 
 test("matches all six bytes of a MAC at any offset in a frame", () => {

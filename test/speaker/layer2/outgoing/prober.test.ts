@@ -7,7 +7,7 @@ import {
   type ProberInput,
   type ProberState,
   stepProber,
-} from "../../../../speaker/layer2/frames/prober.ts";
+} from "../../../../speaker/layer2/outgoing/prober.ts";
 
 const A = "02:00:00:00:00:0a";
 const B = "02:00:00:00:00:0b";

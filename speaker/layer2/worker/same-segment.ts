@@ -1,6 +1,6 @@
-import type { InterfaceSockets, OutgoingFrame } from "./interface-sockets.ts";
+import { writeProbe } from "../outgoing/outgoing-frames.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
 import type { FromWorker } from "./messages.ts";
-import { writeProbe } from "./outgoing-frames.ts";
 
 /**
  * Detects pairs of local interfaces that are on the same L2 segment. Each pair is reported once, and again after the

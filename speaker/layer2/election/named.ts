@@ -8,14 +8,14 @@
  * agent on a node). `placement` has the address's `candidates` and the local
  * interfaces that can announce it (`eligibility.usable`). `context.view` is the node-wide state.
  */
-import type { Holder } from "../../../../lib/model/virtual-ip.ts";
-import { type Candidate, rankOf } from "../../candidates/order.ts";
-import { TIMES } from "../../times.ts";
-import { advancePendingRead, claimAddress, requestRead } from "../api-calls.ts";
-import { bestSuccessor, ownCandidate } from "../candidate-order.ts";
-import { announceAsHolder, type ElectionContext, isDueElseWake } from "../context.ts";
-import { declineAddress, shouldLetNewHolderWrite } from "../hand-over.ts";
-import { startProbe } from "../probe.ts";
+import type { Holder } from "../../../lib/model/virtual-ip.ts";
+import { type Candidate, rankOf } from "../candidates/order.ts";
+import { TIMES } from "../times.ts";
+import { advancePendingRead, claimAddress, requestRead } from "./api-calls.ts";
+import { bestSuccessor, ownCandidate } from "./candidate-order.ts";
+import { announceAsHolder, type ElectionContext, isDueElseWake } from "./context.ts";
+import { declineAddress, shouldLetNewHolderWrite } from "./hand-over.ts";
+import { startProbe } from "./probe.ts";
 
 export function runNamedRole(context: ElectionContext): void {
   const { state, placement } = context;

@@ -10,27 +10,21 @@
  * - `ownCandidate` returns this node's entry among the candidates, which names its interface; undefined if it has none.
  * - `isDueElseWake` returns whether a time has come, and otherwise schedules another step for then.
  */
-import { findCondition } from "../../../../lib/model/conditions.ts";
-import type { MoveReason } from "../../reasons.ts";
-import { TIMES } from "../../times.ts";
-import { claimAddress, handOverTo, releaseAddress } from "../api-calls.ts";
-import {
-  bestSuccessor,
-  isIsolated,
-  ownCandidate,
-  ownRankForUnheldAddress,
-  ownRankWithout,
-} from "../candidate-order.ts";
-import { type ElectionContext, isDueElseWake, isWithdrawalConfirmed, type LocalInterface } from "../context.ts";
-import { takeOverFromLeavingNode } from "../hand-over.ts";
+import { findCondition } from "../../../lib/model/conditions.ts";
+import type { MoveReason } from "../reasons.ts";
+import { TIMES } from "../times.ts";
+import { claimAddress, handOverTo, releaseAddress } from "./api-calls.ts";
+import { bestSuccessor, isIsolated, ownCandidate, ownRankForUnheldAddress, ownRankWithout } from "./candidate-order.ts";
+import { type ElectionContext, isDueElseWake, isWithdrawalConfirmed, type LocalInterface } from "./context.ts";
+import { takeOverFromLeavingNode } from "./hand-over.ts";
 import {
   type DetectedFailure,
   detectedHolderFailure,
   holderFailureByLease,
   shouldDeferToHolderSegment,
-} from "../holder-failure.ts";
-import { startProbe } from "../probe.ts";
-import { takeOverNow } from "../take-over.ts";
+} from "./holder-failure.ts";
+import { startProbe } from "./probe.ts";
+import { takeOverNow } from "./take-over.ts";
 
 interface ClaimPlan {
   readonly reason: MoveReason;

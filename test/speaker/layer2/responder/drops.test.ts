@@ -2,13 +2,13 @@
 import { describe, expect, test } from "@jest/globals";
 import { type Logger, silentLogger } from "../../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
-import { buildIndex } from "../../../../speaker/layer2/frames/address-index.ts";
-import { isMalformed } from "../../../../speaker/layer2/frames/drops.ts";
-import { createMacSet } from "../../../../speaker/layer2/frames/mac-set.ts";
-import { MAX_REPLY_BYTES, type ResponderDrop, respond } from "../../../../speaker/layer2/frames/responder.ts";
 import { DropLog } from "../../../../speaker/layer2/io/drop-log.ts";
 import { FrameCounters } from "../../../../speaker/layer2/io/metrics.ts";
 import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
+import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
+import { isMalformed } from "../../../../speaker/layer2/responder/drops.ts";
+import { createMacSet } from "../../../../speaker/layer2/responder/mac-set.ts";
+import { MAX_REPLY_BYTES, type ResponderDrop, respond } from "../../../../speaker/layer2/responder/responder.ts";
 import { frame, hex } from "../packet/fixtures.ts";
 
 const index = buildIndex({

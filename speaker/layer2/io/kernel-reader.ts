@@ -3,15 +3,15 @@
  * changes. Changes are posted as inputs to the main loop of the speaker, Berth's per-node process.
  */
 
-import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../../host/gateways.ts";
-import { withReturnRoutes } from "../../../host/return-routes.ts";
-import type { Link } from "../../../sockets/link.ts";
-import { usableInterfaces } from "../../candidates/interfaces.ts";
-import { localAddresses, parseLocalRoutes } from "../../candidates/kernel-replies.ts";
-import { withProxyArp } from "../../candidates/proxy-arp.ts";
-import { findReversePathDrops } from "../../candidates/reverse-path.ts";
-import { withRouteMetrics } from "../../candidates/route-metrics.ts";
-import type { SpeakerInput } from "../../node/state.ts";
+import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../host/gateways.ts";
+import { withReturnRoutes } from "../../host/return-routes.ts";
+import type { Link } from "../../sockets/link.ts";
+import { usableInterfaces } from "../candidates/interfaces.ts";
+import { localAddresses, parseLocalRoutes } from "../candidates/kernel-replies.ts";
+import { withProxyArp } from "../candidates/proxy-arp.ts";
+import { findReversePathDrops } from "../candidates/reverse-path.ts";
+import { withRouteMetrics } from "../candidates/route-metrics.ts";
+import type { SpeakerInput } from "../node/state.ts";
 import { readKernelSetting } from "./kernel-settings.ts";
 
 /**

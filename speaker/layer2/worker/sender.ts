@@ -2,9 +2,8 @@
  * Runs two state machines and sends their frames: the announcer, which schedules gratuitous ARP and unsolicited NA, and
  * the prober, which checks whether any host replies for an address.
  */
-import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "./announcer.ts";
-import type { InterfaceSockets, OutgoingFrame } from "./interface-sockets.ts";
-import { writeAnnouncement, writeProbe } from "./outgoing-frames.ts";
+import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "../outgoing/announcer.ts";
+import { writeAnnouncement, writeProbe } from "../outgoing/outgoing-frames.ts";
 import {
   createProber,
   type ProbeReply,
@@ -12,7 +11,8 @@ import {
   type ProberEffect,
   type ProberInput,
   stepProber,
-} from "./prober.ts";
+} from "../outgoing/prober.ts";
+import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
 
 export type ProbeResult = Extract<ProberEffect, { type: "probed" }>;
 

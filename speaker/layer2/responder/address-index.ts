@@ -5,7 +5,12 @@
 import { ipToBytes, parseIp } from "../../../lib/address/ip.ts";
 import { read32, sameBytes } from "../../sockets/bytes.ts";
 import { createMacSet, type MacSet } from "./mac-set.ts";
-import type { TableEntry } from "./messages.ts";
+
+/** An address that this node announces. */
+export interface TableEntry {
+  readonly address: string;
+  readonly interface: string;
+}
 
 export interface IndexedAddress {
   readonly address: string;
