@@ -1,9 +1,9 @@
 /** Sends an event to the API server. One that cannot be written is dropped, since the log has the same information. */
 import type { KubeApi } from "../lib/kube/api.ts";
 import { apiPath } from "../lib/kube/path.ts";
+import type { EventToWrite } from "../lib/model/event.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
-import type { EventToWrite } from "./event.ts";
 
 /** Never rejects. `logFields` are added to the log entry for a failure. */
 export async function writeEvent(

@@ -1,4 +1,6 @@
 /** Runs a reconcile function on the keys of a work queue, with bounded concurrency. */
+
+import type { Backoff } from "../rate/backoff.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { assertNever, BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -6,7 +8,7 @@ import { counter, gauge, histogram } from "../runtime/metrics.ts";
 import type { Random } from "../runtime/random.ts";
 import { type Scheduler, systemScheduler, WakeTimer } from "../runtime/scheduler.ts";
 import { KubeError } from "./errors.ts";
-import { type Backoff, WorkQueue } from "./workqueue.ts";
+import { WorkQueue } from "./workqueue.ts";
 
 /** The result of reconciling one key. */
 export type Outcome =

@@ -15,6 +15,8 @@
  * skips events that it cannot parse, and does not detect that etcd was restored from a backup. Each of these would
  * cause an outage, because speakers announce addresses based on this data.
  */
+
+import { type Backoff, jitteredBackoffMs } from "../rate/backoff.ts";
 import { assertNever } from "../runtime/errors.ts";
 import { drawRandom } from "../runtime/random.ts";
 import type {
@@ -48,8 +50,7 @@ export const LIST_TIMEOUT_MS = 30_000;
  */
 export const STALE_RELIST_TIMEOUT_MS = 10_000;
 export const FAST_LIST_MS = 5_000;
-export const BACKOFF_MIN_MS = 100;
-export const BACKOFF_MAX_MS = 30_000;
+const BACKOFF: Backoff = { minMs: 100, maxMs: 30_000 };
 /**
  * A watch that receives nothing for this long may be on a half-open connection. Bookmarks normally arrive about once a
  * minute, so this is one and a half intervals. But the watch may also be healthy. If a resource does not change, a
@@ -318,10 +319,7 @@ function startWatch(state: ReflectorState, now: number): ReflectorStep {
   return toStep(next, [{ type: "open-watch", watch: watchNumber, query }]);
 }
 
-/**
- * The back-off doubles from 0.1 s to 30 s, and the delay is a random 50% to 100% of it. It is never shorter than the
- * server's Retry-After.
- */
+/** The delay is never shorter than the server's Retry-After. */
 function backOff(
   state: ReflectorState,
   next: "list" | "watch",
@@ -330,8 +328,7 @@ function backOff(
   now: number,
 ): ReflectorStep {
   const drawn = drawRandom(state.random);
-  const backoffMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(state.failures, 20));
-  const delayMs = Math.max(backoffMs * (0.5 + drawn.value / 2), failure?.retryAfterMs ?? 0);
+  const delayMs = Math.max(jitteredBackoffMs(BACKOFF, state.failures, drawn.value), failure?.retryAfterMs ?? 0);
   const isServerRequested = failure?.retryAfterMs !== undefined;
   const phase: ReflectorPhase = { type: "waiting", untilMs: now + delayMs, next, isServerRequested };
   const waiting = { ...state, phase, failures: state.failures + 1, random: drawn.next };

@@ -7,10 +7,7 @@
  * The queue is deterministic, because time and randomness are parameters. It is mutable, so that a burst of thousands
  * of keys does not copy them all on every step.
  */
-export interface Backoff {
-  readonly minMs: number;
-  readonly maxMs: number;
-}
+import { type Backoff, jitteredBackoffMs } from "../rate/backoff.ts";
 
 /**
  * The first retry is quick, because most failures are conflicts. Later retries are slow, because a persistent failure
@@ -116,14 +113,12 @@ export class WorkQueue {
   }
 
   /**
-   * Queues a failed key after its back-off, or after `minDelayMs` if that is longer. The back-off doubles from minMs to
-   * maxMs, and `random` (0 to 1) scales it to between 50% and 100%. Returns the delay.
+   * Queues a failed key after its back-off, or after `minDelayMs` if that is longer. Returns the delay.
    */
   retry(key: string, now: number, random: number, minDelayMs = 0): number {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
-    const backoffMs = Math.min(this.#backoff.maxMs, this.#backoff.minMs * 2 ** Math.min(failures, 40));
-    const delayMs = Math.max(backoffMs * (0.5 + random / 2), minDelayMs);
+    const delayMs = Math.max(jitteredBackoffMs(this.#backoff, failures, random), minDelayMs);
     this.addAfter(key, delayMs, now);
     return delayMs;
   }

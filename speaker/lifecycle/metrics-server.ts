@@ -4,11 +4,11 @@
  * carries on, reports the problem in its log and in an event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
+import { buildEvent } from "../../lib/model/event.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/runtime/health.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
-import { buildEvent } from "../event.ts";
 import { writeEvent } from "../write-event.ts";
 
 const RETRY_MS = 60_000;
@@ -45,8 +45,7 @@ function emitPortTakenEvent({ api, clock, log, pod }: MetricsServerOptions, note
   const wallMs = clock.wallMs();
   const regarding = { kind: "Pod", apiVersion: "v1", namespace, name, uid };
   const content = { type: "Warning", reason: "MetricsPortTaken", action: "Listen", note } as const;
-  // The event's time, its reporting instance, and a suffix (`serial`) that makes its name unique.
-  const stamp = { nowText: new Date(wallMs).toISOString(), instance: name, serial: wallMs.toString(16) };
-  const event = buildEvent(`${name}.${stamp.serial}`, { namespace, regarding }, content, stamp);
+  const stamp = { wallMs, program: "speaker", instance: name } as const;
+  const event = buildEvent(`${name}.${wallMs.toString(16)}`, { namespace, regarding }, content, stamp);
   void writeEvent({ api, log }, event);
 }

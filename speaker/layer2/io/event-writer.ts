@@ -4,13 +4,20 @@
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
+import type { EventToWrite } from "../../../lib/model/event.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import type { EventStamp, EventToWrite } from "../../event.ts";
 import { writeEvent } from "../../write-event.ts";
 import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
-import { buildMoveEvents, buildWarningEvents, initialEventBudget, type MoveEvent, spendEventBudget } from "./events.ts";
+import {
+  buildMoveEvents,
+  buildWarningEvents,
+  initialEventBudget,
+  type MoveEvent,
+  type SerialStamp,
+  spendEventBudget,
+} from "./events.ts";
 import { eventsDropped } from "./metrics.ts";
 
 export interface EventWriterOptions {
@@ -43,12 +50,11 @@ export class EventWriter {
     this.#write(condition.type, vip.meta.name, (stamp) => buildWarningEvents(vip, condition, stamp));
   }
 
-  #write(eventKind: string, vipName: string, buildEvents: (stamp: EventStamp) => readonly EventToWrite[]): void {
+  #write(eventKind: string, vipName: string, buildEvents: (stamp: SerialStamp) => readonly EventToWrite[]): void {
     const { clock, instance, limiter } = this.#options;
     this.#writeCount += 1;
-    // The suffix that makes the events' names unique.
     const serial = `${clock.wallMs().toString(16)}${this.#writeCount.toString(16)}`;
-    const events = buildEvents({ nowText: new Date(clock.wallMs()).toISOString(), instance, serial });
+    const events = buildEvents({ wallMs: clock.wallMs(), program: "speaker", instance, serial });
     if (events.length === 0) return;
     // One event is about the VirtualIP itself, and the rest are about its Services. The rate limit charges only for the
     // Services' events, but always for at least one.

@@ -5,10 +5,21 @@
  */
 
 import { type DesiredCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
+import {
+  buildEvent,
+  type EventContent,
+  type EventStamp,
+  type EventSubject,
+  type EventToWrite,
+} from "../../../lib/model/event.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { buildEvent, type EventContent, type EventStamp, type EventSubject, type EventToWrite } from "../../event.ts";
 import type { AnnounceFailure, MoveReason } from "../reasons.ts";
+
+export interface SerialStamp extends EventStamp {
+  /** A suffix that makes the events' names unique. */
+  readonly serial: string;
+}
 
 export interface MoveEvent {
   readonly vip: VirtualIP;
@@ -61,8 +72,7 @@ function eventSubjects(vip: VirtualIP): readonly EventSubject[] {
   return subjects;
 }
 
-/** `stamp` gives the time, the reporting pod, and a suffix that makes the events' names unique. */
-export function buildMoveEvents(event: MoveEvent, stamp: EventStamp): readonly EventToWrite[] {
+export function buildMoveEvents(event: MoveEvent, stamp: SerialStamp): readonly EventToWrite[] {
   const note = `${event.vip.address} is announced by node ${event.node} on ${event.interface} (${event.reason}, epoch ${event.epoch})`;
   const vip = { ...event.vip, services: event.vip.services.slice(0, 1) };
   return buildEventsForVip(vip, { type: "Normal", reason: "Announced", action: "Announce", note }, stamp);
@@ -78,7 +88,7 @@ const ROUTINE_REASONS: ReadonlySet<string> = new Set<AnnounceFailure>(["NoServic
 export function buildWarningEvents(
   vip: VirtualIP,
   condition: DesiredCondition,
-  stamp: EventStamp,
+  stamp: SerialStamp,
 ): readonly EventToWrite[] {
   if (!isProblemCondition(condition) || ROUTINE_REASONS.has(condition.reason)) return [];
   return buildEventsForVip(
@@ -89,7 +99,7 @@ export function buildWarningEvents(
 }
 
 /** Builds one event for the VirtualIP and one for each of its Services. */
-function buildEventsForVip(vip: VirtualIP, content: EventContent, stamp: EventStamp): readonly EventToWrite[] {
+function buildEventsForVip(vip: VirtualIP, content: EventContent, stamp: SerialStamp): readonly EventToWrite[] {
   return eventSubjects(vip).map((subject, index) =>
     buildEvent(`${vip.meta.name}.${stamp.serial}${index}`, subject, content, stamp),
   );

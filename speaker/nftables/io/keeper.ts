@@ -7,12 +7,12 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Family } from "../../../lib/address/ip.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
+import { buildEvent } from "../../../lib/model/event.ts";
 import type { NftablesFeature, NftablesReport } from "../../../lib/model/nftables-report.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ProxyPresence } from "../../eligibility/proxy-health.ts";
-import { buildEvent } from "../../event.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
@@ -206,8 +206,8 @@ export class NftablesKeeper {
     log.warn({ reason }, note);
     // `kubectl describe node` shows the events that have the Node's name in place of its UID, as the kubelet's do.
     const subject = { namespace: "default", regarding: { apiVersion: "v1", kind: "Node", name: node, uid: node } };
-    const stamp = { nowText: new Date(clock.wallMs()).toISOString(), instance: podName || node, serial: randomUUID() };
+    const stamp = { wallMs: clock.wallMs(), program: "speaker", instance: podName || node } as const;
     const content = { type: "Warning", reason, action: "Announce", note } as const;
-    await writeEvent(this.#options, buildEvent(`berth-nftables.${stamp.serial}`, subject, content, stamp));
+    await writeEvent(this.#options, buildEvent(`berth-nftables.${randomUUID()}`, subject, content, stamp));
   }
 }

@@ -67,7 +67,12 @@ describe("events for moves", () => {
     reason: "first-holder",
     epoch: 1,
   } as const;
-  const at = { nowText: "2026-01-02T03:04:05.678Z", instance: "pod", serial: "1f" };
+  const at = {
+    wallMs: Date.parse("2026-01-02T03:04:05.678Z"),
+    program: "speaker",
+    instance: "pod",
+    serial: "1f",
+  } as const;
 
   test("emits one on the VirtualIP and one on the Service, with distinct names", () => {
     const made = buildMoveEvents(event, at);

@@ -1,6 +1,6 @@
-/** Builds a Kubernetes Event (events.k8s.io/v1) that the speaker, Berth's agent on each node, reports. */
-import type { Json } from "../lib/model/decode.ts";
-import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "../lib/model/text.ts";
+/** Builds Kubernetes Events (events.k8s.io/v1). */
+import type { Json } from "./decode.ts";
+import { microTime, NOTE_MAX_BYTES, truncateToBytes } from "./text.ts";
 
 /** The object that an event is about (`regarding` is an ObjectReference), and the namespace to create the event in. */
 export interface EventSubject {
@@ -8,26 +8,25 @@ export interface EventSubject {
   readonly regarding: Json;
 }
 
-/** When and by which speaker an event was emitted. */
+export interface EventContent {
+  readonly type: "Normal" | "Warning";
+  readonly reason: string;
+  /** What Berth was doing. The events API requires it. */
+  readonly action: string;
+  readonly note: string;
+}
+
+/** When and by which process an event was emitted. */
 export interface EventStamp {
-  /** The current time in RFC 3339 format. */
-  readonly nowText: string;
-  /** The name of the speaker's pod, or of its node. */
+  readonly wallMs: number;
+  readonly program: "controller" | "speaker";
+  /** The name of the pod, or of its node. It must not be empty. */
   readonly instance: string;
-  /** A suffix that makes the event's name unique. */
-  readonly serial: string;
 }
 
 export interface EventToWrite {
   readonly namespace: string;
   readonly body: Json;
-}
-
-export interface EventContent {
-  readonly type: "Normal" | "Warning";
-  readonly reason: string;
-  readonly action: string;
-  readonly note: string;
 }
 
 export function buildEvent(
@@ -42,11 +41,11 @@ export function buildEvent(
       apiVersion: "events.k8s.io/v1",
       kind: "Event",
       metadata: { name, namespace },
-      eventTime: microTime(Date.parse(stamp.nowText)),
+      eventTime: microTime(stamp.wallMs),
       ...content,
       // A message that lists many nodes can exceed the API server's limit.
       note: truncateToBytes(content.note, NOTE_MAX_BYTES),
-      reportingController: "berth.dev/speaker",
+      reportingController: `berth.dev/${stamp.program}`,
       reportingInstance: stamp.instance,
       regarding,
     },
