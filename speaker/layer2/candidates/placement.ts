@@ -5,11 +5,11 @@
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
+import type { ReversePathDrop } from "../../host/reverse-path.ts";
 import type { ExclusionReason, FaultReason } from "../reasons.ts";
 import type { NodeInterface } from "./interfaces.ts";
 import type { ClusterNode, ExcludedNode, Ranking, SpeakerStatus } from "./order.ts";
 import type { ArpProxy } from "./proxy-arp.ts";
-import type { ReversePathDrop } from "./reverse-path.ts";
 import type { SameSegmentPairs } from "./segments.ts";
 
 /** What this node knows about the cluster. Bounded by the number of API objects. */

@@ -10,9 +10,9 @@
  */
 
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import { reversePathDropMessage } from "../../host/reverse-path.ts";
 import type { ExcludedNode } from "../candidates/order.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
-import { reversePathDropMessage } from "../candidates/reverse-path.ts";
 import { exclusionText, summariseExclusions } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { ownRankForUnheldAddress } from "./candidate-order.ts";

@@ -4,13 +4,13 @@
  */
 
 import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../host/gateways.ts";
+import { withProxyArp } from "../../host/proxy-arp.ts";
 import { withReturnRoutes } from "../../host/return-routes.ts";
+import { findReversePathDrops } from "../../host/reverse-path.ts";
+import { withRouteMetrics } from "../../host/route-metrics.ts";
 import type { Link } from "../../sockets/link.ts";
 import { usableInterfaces } from "../candidates/interfaces.ts";
 import { localAddresses, parseLocalRoutes } from "../candidates/kernel-replies.ts";
-import { withProxyArp } from "../candidates/proxy-arp.ts";
-import { findReversePathDrops } from "../candidates/reverse-path.ts";
-import { withRouteMetrics } from "../candidates/route-metrics.ts";
 import type { SpeakerInput } from "../node/state.ts";
 import { readKernelSetting } from "./kernel-settings.ts";
 

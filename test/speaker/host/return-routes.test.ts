@@ -3,8 +3,8 @@ import { ipToBytes } from "../../../lib/address/ip.ts";
 import { parseCidr } from "../../../lib/address/range.ts";
 import { parseInterfaces, ROUTES_MAX, serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
 import { withReturnRoutes } from "../../../speaker/host/return-routes.ts";
+import { procRouteNetwork } from "../../../speaker/host/route-metrics.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
-import { procRouteNetwork } from "../../../speaker/layer2/candidates/route-metrics.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
 const ZERO = "0".repeat(32);

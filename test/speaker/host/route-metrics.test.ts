@@ -2,9 +2,9 @@
  * Metrics of routes that were not created by the kernel. Routes are lines of /proc/net/route and /proc/net/ipv6_route.
  */
 import { expect, test } from "@jest/globals";
-import { usableInterfaces } from "../../../../speaker/layer2/candidates/interfaces.ts";
-import { withRouteMetrics } from "../../../../speaker/layer2/candidates/route-metrics.ts";
-import type { Link } from "../../../../speaker/sockets/link.ts";
+import { withRouteMetrics } from "../../../speaker/host/route-metrics.ts";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import type { Link } from "../../../speaker/sockets/link.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
 const route4 = (name: string, destination: string, metric: number, flags = "0001", mask = "00FFFFFF"): string =>

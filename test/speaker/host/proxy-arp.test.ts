@@ -1,11 +1,12 @@
 /** Proxy ARP detection, from one node's sysctls and routes through its Lease to the holder. */
 import { expect, test } from "@jest/globals";
-import { parseIp } from "../../../../lib/address/ip.ts";
-import { serializeInterfaces } from "../../../../lib/model/speaker-interface.ts";
-import { parseSpeakerLease } from "../../../../lib/model/speaker-lease.ts";
-import { usableInterfaces } from "../../../../speaker/layer2/candidates/interfaces.ts";
-import { findArpProxy, withProxyArp } from "../../../../speaker/layer2/candidates/proxy-arp.ts";
-import { speakerFromLease } from "../../../../speaker/layer2/peers/peers.ts";
+import { parseIp } from "../../../lib/address/ip.ts";
+import { serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
+import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { withProxyArp } from "../../../speaker/host/proxy-arp.ts";
+import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
+import { findArpProxy } from "../../../speaker/layer2/candidates/proxy-arp.ts";
+import { speakerFromLease } from "../../../speaker/layer2/peers/peers.ts";
 
 const link = {
   index: 1,

@@ -6,7 +6,7 @@
  * On an unnumbered interface (one without any IPv4 address), loose mode (rp_filter 2) drops the same packets as strict
  * mode: see `no_addr` in Linux's __fib_validate_source.
  */
-import type { Link } from "../../sockets/link.ts";
+import type { Link } from "../sockets/link.ts";
 
 /**
  * Which clients are affected: "everybody" includes those in the interface's own subnet, and "routed" means only those

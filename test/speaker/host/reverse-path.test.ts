@@ -7,7 +7,7 @@ import {
   findReversePathDrops,
   type ReversePathDrop,
   reversePathDropMessage,
-} from "../../../../speaker/layer2/candidates/reverse-path.ts";
+} from "../../../speaker/host/reverse-path.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
 const network = (name: string, destination: string, metric: number): string =>

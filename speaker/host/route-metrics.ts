@@ -3,9 +3,9 @@
  * of the address (IFA_RT_PRIORITY) only if the address was added with one. NetworkManager and systemd-networkd add the
  * route separately, and then the metric is only in the routing table.
  */
-import { ipToBytes } from "../../../lib/address/ip.ts";
-import { cidrRange, parseCidr } from "../../../lib/address/range.ts";
-import type { Link, LinkAddress } from "../../sockets/link.ts";
+import { ipToBytes } from "../../lib/address/ip.ts";
+import { cidrRange, parseCidr } from "../../lib/address/range.ts";
+import type { Link, LinkAddress } from "../sockets/link.ts";
 
 /** Route flags (route(8)). A route to a directly connected subnet has RTF_UP but not RTF_GATEWAY. */
 const RTF_UP = 0x1;
