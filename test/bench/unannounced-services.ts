@@ -30,8 +30,8 @@ async function create(berth: Berth, count: number, spec: object): Promise<void> 
 
 async function untilGiven(berth: Berth, count: number): Promise<void> {
   const given = async () => (await berth.vips()).filter(({ spec }) => spec.address.startsWith("10.250.")).length;
-  const probe = async () => ((await given()) === count ? true : undefined);
-  await berth.lab.waitFor(`${count} addresses`, probe, { timeoutMs: 120_000, everyMs: 1_000 });
+  const probe = async () => (await given()) === count;
+  await berth.lab.waitUntil(`${count} addresses`, probe, { timeoutMs: 120_000, everyMs: 1_000 });
 }
 
 /** Returns when all have their addresses. With a selector each has an EndpointSlice as well. */

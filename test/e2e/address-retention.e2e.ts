@@ -1,39 +1,24 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { createKubeApi } from "../../lib/kube/client.ts";
-import { loadKubeConfig } from "../../lib/kube/kubeconfig.ts";
-import { fields } from "../../lib/model/decode.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
-
 /**
  * Tests against a real API server that Services keep their addresses (docs/pools.md), and that the controller
  * understands the server's responses.
  */
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { createKubeApi } from "../../lib/kube/client.ts";
+import { loadKubeConfig } from "../../lib/kube/kubeconfig.ts";
+import { fields } from "../../lib/model/decode.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "lasting";
 
 describe("address retention", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
-  let tenant: Tenant;
+  const { lab, berth, tenant } = useTenant(ns);
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    tenant = new Tenant(berth, ns);
-    await berth.install();
-    await tenant.build();
+    await tenant.deployBackends();
     await berth.apply(manualPool("lasting", ["10.99.0.40-10.99.0.43"]));
   }, 600_000);
-
-  afterAll(async () => {
-    await tenant.clear();
-    await shared.release();
-  }, 240_000);
 
   test("five restarts with two assigned and two pending Services change no address and keep the counters correct", async () => {
     const names = ["a", "b", "c", "d"];
@@ -43,20 +28,20 @@ describe("address retention", () => {
     for (const name of names.slice(2)) await berth.apply(tenant.serviceManifest(name, "two"));
     for (const name of names.slice(2)) await tenant.waitForReason(name, "PoolExhausted");
     const status = async () => Promise.all(names.map(async (name) => (await berth.service(name, ns)).status));
-    const before = { picture: await berth.snapshot(), status: await status() };
+    const before = { vips: await berth.snapshot(), status: await status() };
     for (let restart = 1; restart <= 5; restart += 1) {
       const pods = (await berth.pods("controller")).map((pod) => pod.metadata.name);
       await berth.kubectl("-n", berthNamespace, "delete", "pod", ...pods, "--wait=true", "--timeout=60s");
       // Only the new process can correct this.
       await tenant.patch("ippool", "two", { status: { assignedIPv4: 7, availableIPv4: 7 } }, "--subresource=status");
-      const undone = async () => {
+      const isCorrected = async () => {
         const { assignedIPv4, availableIPv4 } = (await tenant.poolObject("two")).status ?? {};
-        return assignedIPv4 === 2 && availableIPv4 === 0 ? true : undefined;
+        return assignedIPv4 === 2 && availableIPv4 === 0;
       };
-      await lab.waitFor("the counters to be corrected", undone, { timeoutMs: 60_000 });
+      await lab.waitUntil("the counters to be corrected", isCorrected, { timeoutMs: 60_000 });
     }
     await berth.ready();
-    expect({ picture: await berth.snapshot(), status: await status() }).toEqual(before);
+    expect({ vips: await berth.snapshot(), status: await status() }).toEqual(before);
   }, 240_000);
 
   test("shrinking or deleting a pool keeps and reports assigned addresses, and the recreated pool contains them again", async () => {
@@ -85,11 +70,11 @@ describe("address retention", () => {
     await berth.apply(tenant.serviceManifest("late", "lot"));
     expect(await tenant.waitForReason("late", "PoolNotFound")).toContain('IPPool "lot" not found');
     expect(await tenant.address("inside")).toBe(inside);
-    await tenant.expectReachable(inside);
+    await berth.expectReachable(inside);
     await berth.apply(manualPool("lot", [`${inside}/32`]));
     await tenant.waitForReason("late", "PoolExhausted");
-    const counted = async () => ((await tenant.poolObject("lot")).status?.assignedIPv4 === 1 ? true : undefined);
-    await lab.waitFor("the pool to have its address again", counted);
+    const counted = async () => (await tenant.poolObject("lot")).status?.assignedIPv4 === 1;
+    await lab.waitUntil("the pool to have its address again", counted);
     expect(await tenant.address("inside")).toBe(inside);
     await tenant.remove("inside", "late");
     await berth.kubectl("delete", "ippool", "lot", "--timeout=20s");
@@ -125,7 +110,7 @@ describe("address retention", () => {
   test("a Service without node ports is reachable, and is deleted at once even while no controller runs", async () => {
     await berth.apply(tenant.serviceManifest("bare", "lasting", { spec: { allocateLoadBalancerNodePorts: false } }));
     const address = await tenant.address("bare");
-    await tenant.expectReachable(address);
+    await berth.expectReachable(address);
     expect(await berth.kubectl("-n", ns, "get", "service", "bare", "-o", "jsonpath={.spec.ports[*].nodePort}")).toBe(
       "",
     );
@@ -138,7 +123,7 @@ describe("address retention", () => {
     await tenant.remove("bare");
     expect((await berth.vip(address)).spec.services.map(({ name }) => name)).toEqual(["bare"]);
     await Promise.all(controllers.map((pod) => lab.thaw(pod)));
-    await tenant.free(address);
+    await berth.untilReleased(address);
     expect(await berth.replyingMacs(address)).toEqual([]);
   });
 
@@ -151,22 +136,20 @@ describe("address retention", () => {
     const wrong = [{ ip: "192.0.2.1" }];
     for (const ingress of [wrong, [], [...wrong, { ip: address }]]) {
       await tenant.patch("service", "firm", { status: { loadBalancer: { ingress } } }, ...asK3s);
-      const back = async () =>
-        (await berth.ingress("firm", ns)).map(({ ip }) => ip).join() === address ? true : undefined;
-      await lab.waitFor("the status to be restored", back, { timeoutMs: 10_000 });
+      const isRestored = async () => (await berth.ingress("firm", ns)).map(({ ip }) => ip).join() === address;
+      await lab.waitUntil("the status to be restored", isRestored, { timeoutMs: 10_000 });
     }
     expect((await berth.events("firm", "StatusOverwritten", ns)).map(({ message }) => message)).toContainEqual(
       expect.stringMatching(/field manager "k3s".*--disable=servicelb/),
     );
     await tenant.patch("virtualip", metadata.name, { spec: { services: [], pool: "nosuch" } });
-    const whole = async () =>
-      (await berth.vip(address)).spec.services.map(({ name }) => name).join() === "firm" ? true : undefined;
-    await lab.waitFor("the VirtualIP to name its Service again", whole, { timeoutMs: 20_000 });
+    const hasService = async () => (await berth.vip(address)).spec.services.map(({ name }) => name).join() === "firm";
+    await lab.waitUntil("the VirtualIP to name its Service again", hasService, { timeoutMs: 20_000 });
     await berth.kubectl("delete", "virtualip", metadata.name, "--wait=true", "--timeout=30s");
-    const again = async () => ((await berth.vip(address)).metadata.uid === metadata.uid ? undefined : true);
-    await lab.waitFor("the VirtualIP to be recreated", again, { timeoutMs: 20_000 });
+    const isRecreated = async () => (await berth.vip(address)).metadata.uid !== metadata.uid;
+    await lab.waitUntil("the VirtualIP to be recreated", isRecreated, { timeoutMs: 20_000 });
     expect(await tenant.address("firm")).toBe(address);
-    await tenant.expectReachable(address);
+    await berth.expectReachable(address);
   });
 
   test("the API server rejects a patch or deletion with a stale precondition in the form that the controller expects", async () => {
@@ -195,12 +178,10 @@ describe("address retention", () => {
   test("the controller has every RBAC permission that it uses", async () => {
     // These pods date from the last restart above, so their logs lack the errors that earlier pods got in a terminating
     // namespace.
-    for (const { metadata, spec } of await berth.pods("controller")) {
-      const path = `/api/v1/namespaces/${berthNamespace}/pods/${metadata.name}`;
-      const { status } = await lab.get<{ status: { podIP: string } }>(path);
-      const { stdout } = await lab.exec(spec.nodeName, [lab.toolsPath, "get", `http://${status.podIP}:7472/metrics`]);
-      expect(stdout).toMatch(/^berth_api_requests_total\{.*result="ok"/m);
-      expect(stdout.split("\n").filter((line) => /result="(401|403)"/.test(line))).toEqual([]);
+    for (const pod of await berth.pods("controller")) {
+      const metrics = await berth.controllerMetrics(pod);
+      expect(metrics).toMatch(/^berth_api_requests_total\{.*result="ok"/m);
+      expect(metrics.split("\n").filter((line) => /result="(401|403)"/.test(line))).toEqual([]);
     }
   });
 });

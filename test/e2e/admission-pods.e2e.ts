@@ -1,15 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { apiPatchAs } from "../lab/cluster/api-probe.ts";
-import type { Lab } from "../lab/lab.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { backend, namespace } from "./manifests.ts";
-
 /** The policy in deploy/optional/mark-pods-not-ready.yaml confines the controller to the Ready condition of pods. */
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { apiPatchAs } from "../lab/cluster/api-probe.ts";
+import { berthNamespace, markPodsPath } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
 
 const ns = "admission-pods";
-const file = `${sourceDir}../../deploy/optional/mark-pods-not-ready.yaml`;
 const AS_CONTROLLER = `--as=system:serviceaccount:${berthNamespace}:berth-controller`;
 
 const READY = { type: "Ready", status: "True", lastTransitionTime: "2026-01-01T00:00:00Z" };
@@ -30,33 +25,21 @@ const remove = (path: string) => ({ op: "remove", path });
 const setReady = (value: object, index = 0) => ({ op: "replace", path: `/status/conditions/${index}`, value });
 
 describe("the permission to mark pods not ready", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenant(ns);
   let token: string;
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
-    await lab.apply(file);
+    await lab.apply(markPodsPath);
     token = (await berth.kubectl("-n", berthNamespace, "create", "token", "berth-controller")).trim();
-    await berth.apply(namespace(ns));
-    const hasAccount = async () =>
-      (await lab.kubectl(["-n", ns, "get", "serviceaccount", "default"])).code === 0 ? true : undefined;
-    await lab.waitFor("the default service account", hasAccount);
+    const hasAccount = async () => (await lab.kubectl(["-n", ns, "get", "serviceaccount", "default"])).code === 0;
+    await lab.waitUntil("the default service account", hasAccount);
     await berth.apply(POD);
     // The API server takes a moment to load a new policy.
-    const inForce = async () => ((await patch(READY, setReady(FAILING))).includes("denied") ? true : undefined);
-    await lab.waitFor("the policy to be in force", inForce, { timeoutMs: 30_000 });
+    const inForce = async () => (await patch(READY, setReady(FAILING))).includes("denied");
+    await lab.waitUntil("the policy to be in force", inForce, { timeoutMs: 30_000 });
   }, 600_000);
 
-  afterAll(async () => {
-    await berth.kubectl("delete", "-f", file);
-    await berth.deleteNamespace(ns);
-    await shared.release();
-  }, 240_000);
+  onCleanUp(() => berth.kubectl("delete", "-f", markPodsPath));
 
   /** Returns the API server's refusal, or "" if it accepted the patch. */
   async function patchAsController(pod: string, operations: readonly object[]): Promise<string> {
@@ -116,8 +99,7 @@ describe("the permission to mark pods not ready", () => {
   });
 
   test("a kubelet still reports its pod's status, and the controller may mark that pod", async () => {
-    await berth.apply(backend("web", ["n2"], ns));
-    await berth.rollout("web", ns);
+    await tenant.deploy("web", ["n2"]);
     const read = (path: string) => berth.kubectl("-n", ns, "get", "pods", "-l", "app=web", `-o=jsonpath={..${path}}`);
     const index = (await read("conditions[*].type")).split(" ").indexOf("Ready");
     expect(await patchAsController(await read("metadata.name"), [setReady(MARKED, index)])).toBe("");

@@ -1,20 +1,16 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { type ApiResponse, apiPatchAs } from "../lab/cluster/api-probe.ts";
-import type { Lab } from "../lab/lab.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, type VipObject } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
 /**
  * With the optional admission policy, a speaker's token can write only about its own node, and the real speakers are
  * unaffected.
  */
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { EXCLUDE_LABEL } from "../../lib/model/node.ts";
+import { type ApiResponse, apiPatchAs } from "../lab/cluster/api-probe.ts";
+import { berthNamespace, optionalManifestPath } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "admission";
-const annotations = { "berth.dev/pool": ns };
-const policy = `${sourceDir}../../deploy/optional/node-bound-writes.yaml`;
-const EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers";
+const policy = optionalManifestPath("node-bound-writes");
 
 interface LeaseObject {
   readonly metadata: { readonly resourceVersion: string; readonly annotations?: Readonly<Record<string, string>> };
@@ -22,52 +18,40 @@ interface LeaseObject {
 }
 
 describe("the optional admission policy", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenant(ns);
   let address: string;
   let name: string;
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
     await lab.apply(policy);
-    await berth.apply(
-      namespace(ns),
-      pool(ns, ["10.99.0.212/32"], { autoAssign: false }),
-      backend("web", ["n2", "n3"], ns),
-      service("web", { namespace: ns, annotations }),
-    );
-    await berth.rollout("web", ns);
-    address = await berth.address("web", ns);
+    await berth.apply(manualPool(ns, ["10.99.0.212/32"]), tenant.serviceManifest("web", ns));
+    await tenant.deploy("web", ["n2", "n3"]);
+    address = await tenant.address("web");
     name = (await berth.vip(address)).metadata.name;
     await berth.holder(address);
     // The API server takes a moment to load a new policy.
-    const inForce = async () => ((await write("n1", "lease", "n2", renewal())).status === 200 ? undefined : true);
-    await lab.waitFor("the policy to be in force", inForce, { timeoutMs: 30_000 });
+    await lab.waitUntil(
+      "the policy to be in force",
+      async () => (await write("n1", "lease", "n2", renewal())).status !== 200,
+    );
   }, 600_000);
 
-  afterAll(async () => {
+  onCleanUp(async () => {
     await berth.kubectl("delete", "-f", policy);
-    for (const node of ["n1", "n2", "n3"]) await berth.kubectl("label", "node", node, `${EXCLUDE}-`);
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", ns);
-    await shared.release();
-  }, 240_000);
+    await berth.kubectl("label", "node", "--all", `${EXCLUDE_LABEL}-`);
+  });
 
   /**
    * Sends a patch with the token that the kubelet gives to a node's speaker pod or, without a node, with an unbound
    * token. It is a dry run, which passes through admission and changes nothing.
    */
-  async function write(as: string, what: "lease" | "vip", whose: string, patch: object): Promise<ApiResponse> {
+  async function write(as: string, what: "lease" | "vip", leaseNode: string, patch: object): Promise<ApiResponse> {
     const bound = as === "" ? [] : ["--bound-object-kind=Pod", `--bound-object-name=${await berth.speakerOn(as)}`];
     const token = await berth.kubectl("-n", berthNamespace, "create", "token", "berth-speaker", ...bound);
     const object =
       what === "vip"
         ? `berth.dev/v1alpha1/virtualips/${name}/status`
-        : `coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-speaker-${whose}`;
+        : `coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-speaker-${leaseNode}`;
     return apiPatchAs(token.trim(), `/apis/${object}?dryRun=All`, patch);
   }
 
@@ -75,14 +59,8 @@ describe("the optional admission policy", () => {
     return { spec: { renewTime: "2026-01-01T00:00:00.000000Z" } };
   }
 
-  async function record(): Promise<NonNullable<NonNullable<VipObject["status"]>["holder"]>> {
-    const { status } = await berth.vip(address);
-    if (status?.holder === undefined) throw new Error(`${address} has no holder`);
-    return status.holder;
-  }
-
   test("a speaker may make itself the holder or hand over its own address, and no other", async () => {
-    const { node, epoch } = await record();
+    const { node, epoch } = await berth.holderRecord(address);
     const [other = "", third = ""] = ["n1", "n2", "n3"].filter((one) => one !== node);
     const holder = (to: string, from = "") => ({
       status: {
@@ -154,13 +132,13 @@ describe("the optional admission policy", () => {
     const leases = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));
     const renewed = async () => {
       const now = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));
-      return now.every((one, at) => one.spec.renewTime !== leases[at]?.spec.renewTime) ? true : undefined;
+      return now.every((one, at) => one.spec.renewTime !== leases[at]?.spec.renewTime);
     };
-    await lab.waitFor("every Lease to be renewed", renewed, { timeoutMs: 30_000 });
-    const first = (await record()).node;
-    await berth.kubectl("label", "node", first, `${EXCLUDE}=true`);
+    await lab.waitUntil("every Lease to be renewed", renewed, { timeoutMs: 30_000 });
+    const first = (await berth.holderRecord(address)).node;
+    await berth.kubectl("label", "node", first, `${EXCLUDE_LABEL}=true`);
     const second = await berth.holder(address, (node) => node !== first);
-    expect(await record()).toMatchObject({ node: second, reason: "hand-over-not-candidate" });
+    expect(await berth.holderRecord(address)).toMatchObject({ node: second, reason: "hand-over-not-candidate" });
     await berth.kubectl("-n", berthNamespace, "delete", "pod", await berth.speakerOn(second), "--wait=true");
     await berth.holder(address, (node) => node !== second && node !== first);
     await berth.ready();

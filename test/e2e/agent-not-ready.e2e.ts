@@ -1,39 +1,25 @@
 /** Sets the taint with which Cilium's operator marks a node whose agent is not ready. cilium.e2e.ts stops a real agent. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { AGENT_NOT_READY_TAINT } from "../../lib/model/node.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth } from "./berth.ts";
-import { ALL_NODES, BgpNetwork } from "./bgp-network.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "agent-not-ready";
 const VICTIM = "n1";
 const OTHERS = ["n2", "n3"];
 
-let shared: SharedLab;
-let berth: Berth;
-let tenant: Tenant;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant, onCleanUp } = fixture;
+const network = useBgpNetwork(fixture);
 
 beforeAll(async () => {
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  tenant = new Tenant(berth, ns);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start();
-  await tenant.build();
+  await tenant.deployBackends();
   const preferred = [{ weight: 1, selector: { matchLabels: { "kubernetes.io/hostname": VICTIM } } }];
   await berth.apply(manualPool(ns, ["10.99.0.113-10.99.0.114"], { l2: { preferred } }));
 }, 600_000);
 
-afterAll(async () => {
-  await shared.lab.kubectl(["taint", "node", VICTIM, `${AGENT_NOT_READY_TAINT}-`]);
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "ippool", ns);
-  await network.stop();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => lab.kubectl(["taint", "node", VICTIM, `${AGENT_NOT_READY_TAINT}-`]));
 
 /** Creates a Service in each mode, and returns their addresses. */
 async function createServices(name: string) {

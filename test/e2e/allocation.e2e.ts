@@ -1,39 +1,22 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, target } from "./berth.ts";
-import { pool } from "./manifests.ts";
-import { manualPool, Tenant } from "./tenant.ts";
-
 /**
  * Tests docs/pools.md against a real API server, as a user would. Each rule also has a scenario in
  * test/controller/scenarios.
  */
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool, pool } from "./manifests.ts";
 
 const ns = "allocation";
 const KEY = { "berth.dev/sharing-key": "edge" };
 const EDGE = "berth.test/edge";
 
 describe("address allocation", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
-  let tenant: Tenant;
+  const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 
-  beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    tenant = new Tenant(berth, ns);
-    await berth.install();
-    await tenant.build();
-  }, 600_000);
+  beforeAll(() => tenant.deployBackends(), 600_000);
 
-  afterAll(async () => {
-    await lab.exec("c2", ["ip", "address", "delete", "10.99.0.60/32", "dev", "eth0"]);
-    await tenant.clear();
-    await shared.release();
-  }, 240_000);
+  onCleanUp(() => lab.exec("c2", ["ip", "address", "delete", "10.99.0.60/32", "dev", "eth0"]));
 
   test("two Services share an address on different ports, and port collisions and incompatible edits are reported", async () => {
     const address = "10.99.0.40";
@@ -52,8 +35,8 @@ describe("address allocation", () => {
     );
     const collision = `${address} is in use by ${ns}/one, which also uses port 88/TCP`;
     expect(await tenant.waitForReason("three", "AddressInUse")).toBe(collision);
-    const told = async () => ((await berth.events("three", "AddressInUse", ns)).length > 0 ? true : undefined);
-    await lab.waitFor("an event", told);
+    const hasEvent = async () => (await berth.events("three", "AddressInUse", ns)).length > 0;
+    await lab.waitUntil("an event", hasEvent);
     expect(await berth.kubectl("-n", ns, "describe", "service", "three")).toContain(collision);
 
     // In this case MetalLB takes the address away from one of the Services.
@@ -73,26 +56,29 @@ describe("address allocation", () => {
   });
 
   test("after a request changes, the old address works until the new one is assigned, and stays if that is unavailable", async () => {
-    await berth.apply(manualPool("spare", ["10.99.0.50-10.99.0.51"]), tenant.serviceManifest("asks", "nosuch, spare"));
-    expect(await tenant.address("asks")).toBe("10.99.0.50");
-    await tenant.expectReachable("10.99.0.50");
+    await berth.apply(
+      manualPool("spare", ["10.99.0.50-10.99.0.51"]),
+      tenant.serviceManifest("changing", "nosuch, spare"),
+    );
+    expect(await tenant.address("changing")).toBe("10.99.0.50");
+    await berth.expectReachable("10.99.0.50");
     const client = lab.connect("c1", target("10.99.0.50"), { everyMs: 50 });
-    await tenant.annotate("asks", "berth.dev/ips=10.99.0.40", "berth.dev/pool-");
-    expect(await tenant.waitForReason("asks", "RequestNotMet")).toContain(`10.99.0.40 is in use by ${ns}/one`);
+    await tenant.annotate("changing", "berth.dev/ips=10.99.0.40", "berth.dev/pool-");
+    expect(await tenant.waitForReason("changing", "RequestNotMet")).toContain(`10.99.0.40 is in use by ${ns}/one`);
     await client.untilOk(20);
     expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
-    const states = tenant.watchAddresses("asks");
+    const states = tenant.watchAddresses("changing");
     await states.until("the watch to start", ({ lines }) => lines.length > 0);
-    await tenant.annotate("asks", "berth.dev/ips=10.99.0.51");
-    const changed = async () => ((await tenant.address("asks")) === "10.99.0.51" ? true : undefined);
-    await lab.waitFor("the new address", changed);
-    expect(await tenant.waitForReason("asks", "Assigned")).toBe("10.99.0.51 from IPPool spare");
+    await tenant.annotate("changing", "berth.dev/ips=10.99.0.51");
+    const changed = async () => (await tenant.address("changing")) === "10.99.0.51";
+    await lab.waitUntil("the new address", changed);
+    expect(await tenant.waitForReason("changing", "Assigned")).toBe("10.99.0.51 from IPPool spare");
     await states.until("the watch to see it", ({ lines }) => lines.includes("10.99.0.51"));
     await states.stop();
     expect(states.lines.filter((line) => !/^10\.99\.0\.5[01]$/.test(line))).toEqual([]);
-    await tenant.free("10.99.0.50");
-    await tenant.expectReachable("10.99.0.51");
-    await tenant.remove("asks");
+    await berth.untilReleased("10.99.0.50");
+    await berth.expectReachable("10.99.0.51");
+    await tenant.remove("changing");
   });
 
   test("an annotation selects a pool, with and without autoAssign, for each family, and earlier Services keep their addresses", async () => {
@@ -103,22 +89,22 @@ describe("address allocation", () => {
     );
     const earlier = await tenant.addresses("earlier", 2);
     expect(earlier).toEqual(["10.99.0.45", "fd99::45"]);
-    await berth.apply(pool("asked", ["10.99.0.48/31", "fd99::48/127"]), tenant.serviceManifest("auto", "asked", dual));
+    await berth.apply(pool("named", ["10.99.0.48/31", "fd99::48/127"]), tenant.serviceManifest("auto", "named", dual));
     const auto = await tenant.addresses("auto", 2);
     expect(auto).toEqual(["10.99.0.48", "fd99::48"]);
     await berth.apply(
-      pool("asked", ["10.99.0.48/31", "fd99::48/127"], { autoAssign: false }),
-      tenant.serviceManifest("by-name", "asked", dual),
+      manualPool("named", ["10.99.0.48/31", "fd99::48/127"]),
+      tenant.serviceManifest("by-name", "named", dual),
     );
     const byName = await tenant.addresses("by-name", 2);
     expect(byName).toEqual(["10.99.0.49", "fd99::49"]);
     expect(await tenant.waitForReason("by-name", "Assigned")).toBe(
-      "10.99.0.49 from IPPool asked, fd99::49 from IPPool asked",
+      "10.99.0.49 from IPPool named, fd99::49 from IPPool named",
     );
-    await tenant.expectReachable(...earlier, ...auto, ...byName);
+    await berth.expectReachable(...earlier, ...auto, ...byName);
     expect(await tenant.addresses("earlier", 2)).toEqual(earlier);
     await tenant.remove("earlier", "auto", "by-name");
-    await berth.kubectl("delete", "ippool", "open", "asked", "--timeout=30s");
+    await berth.kubectl("delete", "ippool", "open", "named", "--timeout=30s");
   });
 
   test("a second IP family can be added, reached and released without affecting the first", async () => {
@@ -127,10 +113,10 @@ describe("address allocation", () => {
     await tenant.patch("service", "fam", { spec: { ipFamilyPolicy: "PreferDualStack" } });
     const both = await tenant.addresses("fam", 2);
     expect(both).toEqual([first, expect.stringMatching(/^fd99::4\d$/)]);
-    await tenant.expectReachable(...both);
+    await berth.expectReachable(...both);
     await tenant.patch("service", "fam", { spec: { ipFamilyPolicy: "SingleStack", ipFamilies: ["IPv4"] } });
     expect(await tenant.addresses("fam", 1)).toEqual([first]);
-    await tenant.free(both[1] ?? "");
+    await berth.untilReleased(both[1] ?? "");
     await berth.waitUntilReachable("c1", target(first));
   });
 
@@ -155,29 +141,29 @@ describe("address allocation", () => {
     await tenant.address("beyond");
     await berth.kubectl("label", "namespace", ns, `${EDGE}=yes`);
     await berth.apply(tenant.serviceManifest("after"));
-    const drawn = [await tenant.address("barred"), await tenant.address("after")];
-    expect([...drawn].sort()).toEqual(["10.99.0.56", "10.99.0.57"]);
+    const assigned = [await tenant.address("barred"), await tenant.address("after")];
+    expect([...assigned].sort()).toEqual(["10.99.0.56", "10.99.0.57"]);
     expect(await tenant.address("before")).toBe("10.99.0.58");
     await tenant.remove("beyond", "before", "barred", "after");
     await berth.kubectl("delete", "ippool", "few", "all", "edge", "--timeout=30s");
   });
 
   test("a pool selects Services by label, and a Service that loses the label keeps a working address", async () => {
-    const shown = { matchExpressions: [{ key: EDGE, operator: "In", values: ["public", "partner"] }] };
+    const selector = { matchExpressions: [{ key: EDGE, operator: "In", values: ["public", "partner"] }] };
     await berth.apply(
-      pool("shown", ["10.99.0.64/31"], { priority: 1, serviceSelector: shown }),
+      pool("selective", ["10.99.0.64/31"], { priority: 1, serviceSelector: selector }),
       tenant.serviceManifest("labelled", undefined, { labels: { [EDGE]: "partner" } }),
     );
     expect(await tenant.address("labelled")).toBe("10.99.0.64");
-    await tenant.expectReachable("10.99.0.64");
+    await berth.expectReachable("10.99.0.64");
     await berth.kubectl("-n", ns, "label", "service", "labelled", `${EDGE}-`);
     // Created afterwards, so the controller has seen the label removed by the time it reconciles this Service.
-    await berth.apply(tenant.serviceManifest("barred", "shown"));
+    await berth.apply(tenant.serviceManifest("barred", "selective"));
     expect(await tenant.waitForReason("barred", "PoolNotAllowed")).toContain("serviceSelector");
     expect(await tenant.address("labelled")).toBe("10.99.0.64");
-    await tenant.expectReachable("10.99.0.64");
+    await berth.expectReachable("10.99.0.64");
     await tenant.remove("labelled", "barred");
-    await berth.kubectl("delete", "ippool", "shown", "--timeout=30s");
+    await berth.kubectl("delete", "ippool", "selective", "--timeout=30s");
   });
 
   test("quarantines an address that a foreign host uses and assigns another one", async () => {
@@ -185,9 +171,9 @@ describe("address allocation", () => {
     await berth.apply(manualPool("taken", ["10.99.0.60/31"]), tenant.serviceManifest("moved-on", "taken"));
     const { mac } = lab.host("c2");
     await tenant.waitForPoolCondition("taken", "Quarantined", `ForeignHost: 10.99.0.60 (used by ${mac}, until `);
-    const moved = async () => ((await tenant.address("moved-on")) === "10.99.0.61" ? true : undefined);
-    await lab.waitFor("another address", moved);
-    await tenant.expectReachable("10.99.0.61");
+    const moved = async () => (await tenant.address("moved-on")) === "10.99.0.61";
+    await lab.waitUntil("another address", moved);
+    await berth.expectReachable("10.99.0.61");
     const event = async () => (await berth.events("moved-on", "AddressConflict", ns)).at(-1)?.message;
     expect(await lab.waitFor("an event", event)).toContain(mac);
     expect(await berth.replyingMacs("10.99.0.60")).toEqual([mac]);

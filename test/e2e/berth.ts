@@ -5,27 +5,31 @@ import type { Json } from "../../lib/model/decode.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { NFTABLES_FEATURES, readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { parseSpeakerLease, type SpeakerLease, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
-import { archivePath } from "../../scripts/image/names.ts";
+import { archivePath, root } from "../../scripts/image/names.ts";
+import type { Output } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { secondInterfaceOf } from "../lab/network/second-segment.ts";
-import { sourceDir } from "../lab/paths.ts";
 import { manifest } from "./manifests.ts";
 
 export const berthNamespace = "berth-system";
-export const manifestPath = `${sourceDir}../../deploy/berth.yaml`;
-const nftablesPatchPath = `${sourceDir}../../deploy/optional/nftables-patch.yaml`;
-const markPodsPath = `${sourceDir}../../deploy/optional/mark-pods-not-ready.yaml`;
+export const manifestPath = `${root}/deploy/berth.yaml`;
+export const cliPath = `${root}/cli/main.ts`;
+export const markPodsPath = optionalManifestPath("mark-pods-not-ready");
 /** Whether every test and benchmark runs with markPodsNotReady. */
 export const MARK_PODS = process.env["BERTH_LAB_MARK_PODS"] === "true";
 /** How long the standby controller and the speakers take to follow the active controller's setting. */
 const MARK_PODS_SPREAD_MS = 4_000;
 
-export interface Ingress {
+export function optionalManifestPath(name: string): string {
+  return `${root}/deploy/optional/${name}.yaml`;
+}
+
+interface Ingress {
   readonly ip: string;
   readonly ipMode?: string;
 }
 
-export interface ServiceObject {
+interface ServiceObject {
   readonly metadata: {
     readonly name: string;
     readonly namespace: string;
@@ -45,20 +49,22 @@ export interface ConditionObject {
   readonly message: string;
 }
 
+export interface HolderRecord {
+  readonly node: string;
+  readonly epoch: number;
+  readonly interface: string;
+  readonly mac: string;
+  readonly reason: string;
+  readonly instance: string;
+  /** RFC 3339, by the clock of the node that wrote it. */
+  readonly since: string;
+}
+
 export interface VipObject {
   readonly metadata: { readonly name: string; readonly uid: string };
   readonly spec: { readonly address: string; readonly services: readonly { namespace: string; name: string }[] };
   readonly status?: {
-    readonly holder?: {
-      readonly node: string;
-      readonly epoch: number;
-      readonly interface: string;
-      readonly mac: string;
-      readonly reason: string;
-      readonly instance: string;
-      /** RFC 3339, by the clock of the node that wrote it. */
-      readonly since: string;
-    };
+    readonly holder?: HolderRecord;
     readonly conditions?: readonly ConditionObject[];
   };
 }
@@ -116,16 +122,51 @@ export class Berth {
     if (MARK_PODS) await this.setMarkPods(true);
   }
 
+  /** Deletes the manifest's objects, if they exist. After a restart of the API server, this can take over 90 s. */
+  async uninstall(): Promise<void> {
+    await this.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=180s");
+  }
+
+  /** Runs `kubectl berth` on a lab host. The machine itself is not on the nodes' network. */
+  cli(host: string, args: readonly string[], program = cliPath): Promise<Output> {
+    const argv = [process.execPath, program, "--kubeconfig", this.lab.kubeconfigPath, ...args];
+    return this.lab.exec(host, argv, { timeoutMs: 60_000 });
+  }
+
+  /** Merges fields into the spec of a cluster-scoped object such as "ippool/default". */
+  patchSpec(object: string, spec: object): Promise<string> {
+    return this.kubectl("patch", object, "--type=merge", "-p", JSON.stringify({ spec }));
+  }
+
+  /** Replaces the speakers in a rolling update, and waits until it is complete. */
+  async restartSpeakers(): Promise<void> {
+    await this.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
+    await this.ready();
+  }
+
+  /** Sets ("NAME=value") or removes ("NAME-") environment variables, and waits for the rolling update. */
+  async setSpeakerEnv(...settings: readonly string[]): Promise<void> {
+    await this.kubectl("-n", berthNamespace, "set", "env", "daemonset/berth-speaker", ...settings);
+    await this.ready();
+  }
+
+  /** Scales the controller to zero replicas, and waits until its pods are gone. */
+  async stopControllers(timeoutMs = 30_000): Promise<void> {
+    await this.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
+    const areGone = async () => (await this.pods("controller")).length === 0;
+    await this.lab.waitUntil("the controllers to be gone", areGone, { timeoutMs });
+  }
+
   /** Turns markPodsNotReady on or off as the manual says, and waits until that has taken effect. */
   async setMarkPods(on: boolean): Promise<void> {
     const isSet = async () => {
       const { annotations } = (await this.#controllerLease()).metadata;
-      return (annotations?.["berth.dev/mark-pods-not-ready"] === "true") === on || undefined;
+      return (annotations?.["berth.dev/mark-pods-not-ready"] === "true") === on;
     };
     const wasSet = await isSet();
     await this.kubectl(...(on ? ["apply"] : ["delete", "--ignore-not-found"]), "-f", markPodsPath);
     if (wasSet) return;
-    await this.lab.waitFor(`markPodsNotReady to be ${on}`, isSet, { timeoutMs: 90_000 });
+    await this.lab.waitUntil(`markPodsNotReady to be ${on}`, isSet, { timeoutMs: 90_000 });
     await sleep(MARK_PODS_SPREAD_MS);
   }
 
@@ -147,10 +188,16 @@ export class Berth {
     return this.lab.waitFor("two ready controllers on different nodes", probe, { timeoutMs: 90_000 });
   }
 
-  /** Turns keepConnections and answerPing on as the manual says, and waits until they work on every node. */
-  async enableNftables(): Promise<void> {
-    await this.kubectl("-n", berthNamespace, "patch", "daemonset", "berth-speaker", "--patch-file", nftablesPatchPath);
+  /** Turns keepConnections and answerPing on as the manual says, and waits for the rolling update. */
+  async applyNftablesPatch(): Promise<void> {
+    const patch = optionalManifestPath("nftables-patch");
+    await this.kubectl("-n", berthNamespace, "patch", "daemonset", "berth-speaker", "--patch-file", patch);
     await this.ready();
+  }
+
+  /** Turns keepConnections and answerPing on, and waits until they work on every node. */
+  async enableNftables(): Promise<void> {
+    await this.applyNftablesPatch();
     const isWorking = async () => {
       for (const { name } of this.lab.nodes) {
         const lease = await this.speakerLease(name);
@@ -158,9 +205,8 @@ export class Berth {
         if (report?.working.length !== NFTABLES_FEATURES.length)
           throw new Error(`${name}: ${report?.problems.join("; ")}`);
       }
-      return true;
     };
-    await this.lab.waitFor("the nftables rules on every node", isWorking);
+    await this.lab.eventually("the nftables rules on every node", isWorking);
   }
 
   async ready(): Promise<void> {
@@ -178,13 +224,22 @@ export class Berth {
   async #oneSpeakerEach(): Promise<void> {
     const isAlone = async () => {
       const pods = (await this.pods("speaker")).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-      return pods.length === new Set(pods.map(({ spec }) => spec.nodeName)).size ? true : undefined;
+      return pods.length === new Set(pods.map(({ spec }) => spec.nodeName)).size;
     };
-    await this.lab.waitFor("one speaker on each node", isAlone, { timeoutMs: 30_000 });
+    await this.lab.waitUntil("one speaker on each node", isAlone, { timeoutMs: 30_000 });
   }
 
   apply(...objects: readonly object[]): Promise<void> {
     return this.lab.apply(`${manifest(...objects)}\n`);
+  }
+
+  /** Deletes the Services of a namespace, and waits until their addresses are released. */
+  async deleteServices(namespace: string): Promise<void> {
+    const isInNamespace = ({ spec }: VipObject) => spec.services.some((one) => one.namespace === namespace);
+    const uids = new Set((await this.vips()).filter(isInNamespace).map(({ metadata }) => metadata.uid));
+    await this.kubectl("-n", namespace, "delete", "service", "--all", "--timeout=120s");
+    const free = async () => !(await this.vips()).some(({ metadata }) => uids.has(metadata.uid));
+    await this.lab.waitUntil(`the addresses of ${namespace} to be free`, free, { timeoutMs: 60_000 });
   }
 
   /**
@@ -192,11 +247,7 @@ export class Berth {
    * longer, which the next test need not wait for.
    */
   async deleteNamespace(namespace: string): Promise<void> {
-    const isIts = ({ spec }: VipObject) => spec.services.some((one) => one.namespace === namespace);
-    const uids = new Set((await this.vips()).filter(isIts).map(({ metadata }) => metadata.uid));
-    await this.kubectl("-n", namespace, "delete", "service", "--all", "--timeout=120s");
-    const free = async () => ((await this.vips()).some(({ metadata }) => uids.has(metadata.uid)) ? undefined : true);
-    await this.lab.waitFor(`the addresses of ${namespace} to be free`, free, { timeoutMs: 60_000 });
+    await this.deleteServices(namespace);
     await this.kubectl("delete", "namespace", namespace, "--wait=false");
   }
 
@@ -243,6 +294,18 @@ export class Berth {
     return (await this.lab.get<{ items: readonly VipObject[] }>("/apis/berth.dev/v1alpha1/virtualips")).items;
   }
 
+  async holderRecord(address: string): Promise<HolderRecord> {
+    const { status } = await this.vip(address);
+    if (status?.holder === undefined) throw new Error(`${address} has no holder`);
+    return status.holder;
+  }
+
+  /** Waits until the VirtualIPs of these addresses are deleted. */
+  async untilReleased(...addresses: readonly string[]): Promise<void> {
+    const areGone = async () => !(await this.vips()).some(({ spec }) => addresses.includes(spec.address));
+    await this.lab.waitUntil(`${addresses.join(", ")} to be free`, areGone);
+  }
+
   /**
    * Waits until the VirtualIP has a holder that `accept` approves and its Announced condition is True. Returns the
    * holder's node.
@@ -277,6 +340,15 @@ export class Berth {
     return (await this.lab.get<{ items: readonly PodObject[] }>(path)).items;
   }
 
+  async speakerMetrics(node: string): Promise<string> {
+    return (await this.lab.exec(node, [this.lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"])).stdout;
+  }
+
+  async controllerMetrics({ spec, status }: PodObject): Promise<string> {
+    const url = `http://${status.podIP}:7472/metrics`;
+    return (await this.lab.exec(spec.nodeName, [this.lab.toolsPath, "get", url])).stdout;
+  }
+
   async speakerOn(node: string): Promise<string> {
     return (await this.#speakerPod(node)).metadata.name;
   }
@@ -292,9 +364,8 @@ export class Berth {
       const leases = await Promise.all(this.lab.nodes.map(({ name }) => this.speakerLease(name)));
       const members = leases.flatMap((lease) => (lease !== undefined && isInLayer2(lease) ? lease.node : []));
       if (members.join() !== expected.join()) throw new Error(`the group is ${members.join()}`);
-      return true;
     };
-    await this.lab.waitFor(`the layer 2 group to be ${expected.join()}`, check, { timeoutMs: 40_000 });
+    await this.lab.eventually(`the layer 2 group to be ${expected.join()}`, check, { timeoutMs: 40_000 });
   }
 
   async #speakerPod(node: string): Promise<PodObject> {
@@ -334,9 +405,18 @@ export class Berth {
     await first.untilOk(3);
     await first.finish();
     const address = where.replace(/:\d+$/, "").replace(/[[\]]/g, "");
-    const forget = ["conntrack", "-D", "-f", address.includes(":") ? "ipv6" : "ipv4", "-d", address];
+    const deleteEntries = ["conntrack", "-D", "-f", address.includes(":") ? "ipv6" : "ipv4", "-d", address];
     const unanswered = ["-p", "tcp", "--state", "SYN_SENT"];
-    await Promise.all(this.lab.nodes.map(({ name }) => this.lab.exec(name, [...forget, ...unanswered])));
+    await Promise.all(this.lab.nodes.map(({ name }) => this.lab.exec(name, [...deleteEntries, ...unanswered])));
+  }
+
+  /** Waits until each address is announced and reachable from the client c1. */
+  async expectReachable(...addresses: readonly string[]): Promise<void> {
+    const check = async (address: string): Promise<void> => {
+      await this.holder(address);
+      await this.waitUntilReachable("c1", target(address));
+    };
+    await Promise.all(addresses.map(check));
   }
 
   /**
@@ -349,14 +429,14 @@ export class Berth {
     const from = Date.now();
     try {
       for (let round = 0; round < count; round += 1) {
-        const ask = v6 ? ["ndisc6", "-m", "-r", "1", address, device] : ["arping", "-c", "1", "-i", device, address];
-        await this.lab.exec(client, ask, { timeoutMs: 10_000 });
+        const probe = v6 ? ["ndisc6", "-m", "-r", "1", address, device] : ["arping", "-c", "1", "-i", device, address];
+        await this.lab.exec(client, probe, { timeoutMs: 10_000 });
       }
     } finally {
       await capture.stop();
     }
-    const station = this.lab.host(client);
-    const own = device === "eth0" ? station.mac : secondInterfaceOf(station).mac;
+    const host = this.lab.host(client);
+    const own = device === "eth0" ? host.mac : secondInterfaceOf(host).mac;
     const macs = capture.views.flatMap((frame) => {
       if (frame.timeMs < from || frame.source === own) return [];
       if (frame.arp?.operation === "reply" && frame.arp.senderIp === address) return [frame.arp.senderMac];

@@ -1,12 +1,11 @@
 /** Tests planned changes under BGP: edits of Services, pools, peers and nodes, and updates without graceful restart. */
-import { afterAll, beforeAll, beforeEach, expect, test } from "@jest/globals";
+import { beforeAll, beforeEach, expect, test } from "@jest/globals";
 import type { RouterKind } from "../lab/addons/routers.ts";
-import type { Lab } from "../lab/lab.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, bgpPeer, ROUTER_HOSTS } from "./bgp-network.ts";
-import { backend, LINGER_S, namespace, pool, service } from "./manifests.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { ALL_NODES, ROUTER_HOSTS, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, bgpPeer, LINGER_S, onNodes, pool, service } from "./manifests.ts";
 
 const ns = "bgp-changes";
 const routed = { namespace: ns, annotations: { "berth.dev/pool": "routed" }, families: "RequireDualStack" } as const;
@@ -31,32 +30,18 @@ router bgp 64500
   return `${text.replace(" as 64512;", " external; graceful restart off;")}${ibgp}`;
 }
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant } = fixture;
+const network = useBgpNetwork(fixture, { config: editConfig, peers: { router: { restartSeconds: 0 } } });
 let addresses: readonly string[];
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start({ config: editConfig, peers: { router: { restartSeconds: 0 } } });
-  await berth.apply(namespace(ns), backend("web", ["n3"], ns), service("web", routed));
-  await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
+  await berth.apply(service("web", routed));
+  await tenant.deploy("web", ["n3"]);
+  addresses = await tenant.addresses("web", 2);
 }, 600_000);
 
 beforeEach(() => untilServed(addresses, ALL_NODES), 120_000);
-
-afterAll(async () => {
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "--ignore-not-found", "ippool", ns);
-  await network.stop();
-  await shared.release();
-}, 240_000);
 
 async function untilServed(served: readonly string[], nodes: readonly string[]): Promise<void> {
   await network.untilNextHops(served, nodes);
@@ -74,8 +59,8 @@ test("an address that two Services share serves both, and stays until the last i
   expectUndisturbed(async () => {
     const sharing = { ...routed, app: "web", annotations: { ...routed.annotations, "berth.dev/sharing-key": "one" } };
     await berth.apply(service("first", { ...sharing, ports: [80] }), service("second", { ...sharing, ports: [81] }));
-    const common = await berth.addresses("first", 2, ns);
-    expect(await berth.addresses("second", 2, ns)).toEqual(common);
+    const common = await tenant.addresses("first", 2);
+    expect(await tenant.addresses("second", 2)).toEqual(common);
     await untilServed(common, ALL_NODES);
     await network.expectNoRouteChange(common, async () => {
       await berth.kubectl("-n", ns, "delete", "service/first");
@@ -105,7 +90,7 @@ test("a pool's serviceSelector decides which Services get a route, and later edi
     await network.untilNextHops([b], ALL_NODES);
     await network.expectNoRouteChange([a, b], async () => {
       await berth.apply(labelled("b", "none", b));
-      await network.patch(`ippool/${ns}`, selecting("bronze"));
+      await berth.patchSpec(`ippool/${ns}`, selecting("bronze"));
       await untilServed([c], ALL_NODES);
     });
     await berth.kubectl("-n", ns, "delete", "service", "a", "b", "c");
@@ -115,10 +100,10 @@ test("another BGPPeer is created, edited and deleted without a reset", () =>
   expectUndisturbed(async () => {
     await berth.apply(bgpPeer("other", { addresses: [lab.host("c1").ipv4] }));
     await network.untilPeerStatus("other", { sessions: "0/3" });
-    await network.patch("bgpp/other", { asn: 64501, addresses: [lab.host("c1").ipv4, lab.host("c1").ipv6] });
+    await berth.patchSpec("bgpp/other", { asn: 64501, addresses: [lab.host("c1").ipv4, lab.host("c1").ipv6] });
     await network.untilPeerStatus("other", { sessions: "0/6" });
     await berth.kubectl("delete", "bgpp/other");
-    await network.patch("bgpp/router", { nodeSelector: { matchLabels: { "kubernetes.io/os": "linux" } } });
+    await berth.patchSpec("bgpp/router", { nodeSelector: { matchLabels: { "kubernetes.io/os": "linux" } } });
     await network.untilPeerStatus("router", { observedGeneration: 2, sessions: "3/3" });
   }));
 
@@ -143,8 +128,7 @@ test("a broken update of the speakers does not touch the sessions", () =>
 test("without graceful restart, a rolling update withdraws each node's routes and loses no new connection", async () => {
   const changes = await network.routeChanges(addresses, () =>
     network.expectNoConnectionLost(addresses, async () => {
-      await berth.kubectl("-n", berthNamespace, "rollout", "restart", SPEAKERS);
-      await berth.ready();
+      await berth.restartSpeakers();
       await network.untilNextHops(addresses, ALL_NODES);
     }),
   );
@@ -177,7 +161,7 @@ test("with Local, the routes follow a pod from node to node, and wait for kube-p
     service("local", { ...routed, policy: "Local" }),
   );
   await berth.rollout("local", ns);
-  const local = await berth.addresses("local", 2, ns);
+  const local = await tenant.addresses("local", 2);
   await untilServed(local, [await podNode()]);
   const client = lab.connect("remote", target(local[0] ?? ""), { everyMs: 20 });
   for (let round = 0; round < 3; round += 1) {
@@ -201,22 +185,19 @@ test("with Cluster, all nodes withdraw a Service that has no endpoint", async ()
 });
 
 test("a BGPPeer's nodeSelector limits its sessions, so that a node can have an AS of its own", async () => {
-  const onNodes = (...values: readonly string[]) => ({
-    nodeSelector: { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values }] },
-  });
   const drops = network.sessionDrops;
-  for (const name of ["router", "bird"]) await network.patch(`bgpp/${name}`, onNodes("n1", "n3"));
+  for (const name of ["router", "bird"]) await berth.patchSpec(`bgpp/${name}`, { nodeSelector: onNodes("n1", "n3") });
   await network.untilNextHops(addresses, ["n1", "n3"]);
   await network.untilPeerStatus("router", { sessions: "2/2" });
   const routers = Object.values(ROUTER_HOSTS).map((host) => lab.host(host).ipv4);
-  await berth.apply(bgpPeer("n2", { addresses: routers, localASN: 64602, ...onNodes("n2") }));
+  await berth.apply(bgpPeer("n2", { addresses: routers, localASN: 64602, nodeSelector: onNodes("n2") }));
   try {
     await untilServed(addresses, ALL_NODES);
     expect(await network.router("frr").command(`show bgp neighbors ${lab.node("n2").ipv4}`)).toContain("AS 64602");
     expect(network.sessionDrops).toEqual(drops.map((count) => count + 1));
   } finally {
     await berth.kubectl("delete", "bgpp/n2");
-    for (const name of ["router", "bird"]) await network.patch(`bgpp/${name}`, { nodeSelector: null });
+    for (const name of ["router", "bird"]) await berth.patchSpec(`bgpp/${name}`, { nodeSelector: null });
   }
 });
 
@@ -227,11 +208,9 @@ test("a change to iBGP over IPv6 resets only that BGPPeer's sessions, which then
   ] as const) {
     const [frr = 0, bird = 0] = network.sessionDrops;
     const address = lab.host(ROUTER_HOSTS[kind]).ipv6;
-    await network.patch(`bgpp/${name}`, { localASN: 64500, addresses: [address] });
+    await berth.patchSpec(`bgpp/${name}`, { localASN: 64500, addresses: [address] });
     const expected = kind === "frr" ? [frr + 3, bird] : [frr, bird + 3];
-    await lab.waitFor("the old sessions to end", () =>
-      `${network.sessionDrops}` === `${expected}` ? true : undefined,
-    );
+    await lab.waitUntil("the old sessions to end", () => `${network.sessionDrops}` === `${expected}`);
     await network.untilPeerStatus(name, { addresses: address, sessions: "3/3" });
     await untilServed(addresses, ALL_NODES);
     expect(network.sessionDrops).toEqual(expected);

@@ -1,56 +1,43 @@
 /** Tests BGP with real routers under failures, mistakes, edits, updates and a rollback. */
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
 import { runOrThrow } from "../lab/host/run.ts";
-import type { Lab } from "../lab/lab.ts";
 import { remoteClient } from "../lab/network/remote-segment.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { type Release, releasedBerth } from "../lab/toolchain/released.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, documented } from "./bgp-network.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { ALL_NODES, documented, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, manualPool, service } from "./manifests.ts";
 
 const ns = "bgp-faults";
 const routed = { namespace: ns, annotations: { "berth.dev/pool": "routed" }, families: "RequireDualStack" } as const;
 /** Addresses in the nodes' subnet, for which a speaker could reply to ARP. Each has a pool and a Service of this name. */
 const ON_LINK = { changing: "10.99.0.230", layer2: "10.99.0.231" } as const;
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant, onCleanUp } = fixture;
+const network = useBgpNetwork(fixture);
 let released: Release;
 let addresses: readonly string[];
 
 beforeAll(async () => {
   released = await releasedBerth("462cd09");
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start();
   await berth.apply(
-    namespace(ns),
     backend("web", ["n3"], ns),
     service("web", routed),
     ...Object.entries(ON_LINK).flatMap(([name, address]) => [
-      pool(name, [`${address}/32`], { autoAssign: false }),
+      manualPool(name, [`${address}/32`]),
       service(name, { namespace: ns, app: "web", annotations: { "berth.dev/pool": name } }),
     ]),
   );
   await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
+  addresses = await tenant.addresses("web", 2);
   await network.untilNextHops(addresses, ALL_NODES);
 }, 1_500_000);
 
-afterAll(async () => {
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "ippool", ...Object.keys(ON_LINK));
-  await network.stop();
-  await berth.install();
-  await shared.release();
-}, 400_000);
+onCleanUp(() => berth.install());
 
 function annotateNodes(nodes: readonly string[], annotation: string): Promise<string> {
   return berth.kubectl("annotate", "node", ...nodes, annotation);
@@ -58,7 +45,7 @@ function annotateNodes(nodes: readonly string[], annotation: string): Promise<st
 
 test("with Local, only nodes with a ready pod announce, and pods see the client's address", async () => {
   await berth.apply(backend("local", ["n2", "n3"], ns), service("local", { ...routed, policy: "Local" }));
-  const local = await berth.addresses("local", 2, ns);
+  const local = await tenant.addresses("local", 2);
   await network.untilNextHops(local, ["n2", "n3"]);
   for (const address of local) {
     await berth.waitUntilReachable("remote", target(address));
@@ -92,17 +79,17 @@ test.each([
   [{ holdSeconds: 1 }, /spec\.holdSeconds: Invalid value: 1/],
 ])("the invalid BGPPeer %j is refused with field and value, and the sessions stay", async (spec, message) => {
   const drops = network.sessionDrops;
-  await expect(network.patch("bgpp/router", spec)).rejects.toThrow(message);
+  await expect(berth.patchSpec("bgpp/router", spec)).rejects.toThrow(message);
   await network.untilPeerStatus("router", { sessions: "3/3" });
   expect(network.sessionDrops).toEqual(drops);
 });
 
 test("with `peers: []`, the Service keeps its addresses and no node announces them", async () => {
   const drops = network.sessionDrops;
-  await network.patch("ippool/routed", { bgp: { peers: [] } });
+  await berth.patchSpec("ippool/routed", { bgp: { peers: [] } });
   await network.untilNextHops(addresses, []);
-  expect(await berth.addresses("web", 2, ns)).toEqual(addresses);
-  await network.patch("ippool/routed", { bgp: { peers: null } });
+  expect(await tenant.addresses("web", 2)).toEqual(addresses);
+  await berth.patchSpec("ippool/routed", { bgp: { peers: null } });
   await network.untilNextHops(addresses, ALL_NODES);
   expect(network.sessionDrops).toEqual(drops);
 });
@@ -111,12 +98,13 @@ test("a pool changes from layer 2 to both modes, and then to BGP only", async ()
   const address = ON_LINK.changing;
   await berth.holder(address);
   await network.untilNextHops([address], []);
-  await network.patch("ippool/changing", { l2: {}, bgp: {} });
+  await berth.patchSpec("ippool/changing", { l2: {}, bgp: {} });
   await network.untilNextHops([address], ALL_NODES);
   expect(await berth.replyingMacs(address, "c1", 1)).toHaveLength(1);
-  await network.patch("ippool/changing", { l2: null });
-  await lab.waitFor("the holder to release the address", async () =>
-    (await berth.vip(address)).status?.holder?.node ? undefined : true,
+  await berth.patchSpec("ippool/changing", { l2: null });
+  await lab.waitUntil(
+    "the holder to release the address",
+    async () => !(await berth.vip(address)).status?.holder?.node,
   );
   expect(await berth.replyingMacs(address)).toEqual([]);
   await network.untilNextHops([address], ALL_NODES);
@@ -131,10 +119,9 @@ test("a rolling restart of the speakers changes no route, and open streams survi
   for (const client of clients) await client.untilOk(10);
   const drops = network.sessionDrops;
   await network.expectNoRouteChange(addresses, async () => {
-    await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
-    await berth.ready();
+    await berth.restartSpeakers();
     // The routers drop what a new speaker has not announced again after the default restartSeconds at the latest.
-    await new Promise((resolve) => setTimeout(resolve, 16_000));
+    await sleep(16_000);
   });
   const summaries = await Promise.all(clients.map((client) => client.finish()));
   expect(summaries.map(({ errors }) => errors)).toEqual([{}, {}, {}, {}]);
@@ -160,19 +147,19 @@ test.each([
 ])(
   "BGPPeer %s with the wrong %j says so, resets one node only, and recovers after the fix",
   async (name, spec, message) => {
-    await network.patch(`bgpp/${name}`, spec);
+    await berth.patchSpec(`bgpp/${name}`, spec);
     const down = [{ reason: "WrongASN", message: expect.stringMatching(message) }];
     await network.untilPeerStatus(name, { sessions: "2/3", downSessions: down });
     expect(await berth.kubectl("get", "bgpp", name, "-o", "wide")).toMatch(message);
-    await network.patch(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
+    await berth.patchSpec(`bgpp/${name}`, { asn: 64500, localASN: 64512 });
     await network.untilNextHops(addresses, ALL_NODES, 60_000);
   },
 );
 
 test("a BGPPeer reports a host without BGP, and without addresses it peers with the default gateway", async () => {
-  await network.patch("bgpp/router", { addresses: [lab.host("c1").ipv4] });
+  await berth.patchSpec("bgpp/router", { addresses: [lab.host("c1").ipv4] });
   await network.untilPeerStatus("router", { sessions: "2/3", downSessions: [{ reason: "Refused" }] });
-  await network.patch("bgpp/router", { addresses: null });
+  await berth.patchSpec("bgpp/router", { addresses: null });
   await network.untilPeerStatus("router", { sessions: "3/3" });
   await network.untilNextHops(addresses, ALL_NODES);
 });
@@ -182,7 +169,7 @@ describe("going back to the last version without BGP", () => {
     await berth.holder(ON_LINK.layer2);
     expect(await berth.replyingMacs(ON_LINK.layer2, "c1", 1)).toHaveLength(1);
     expect(await berth.replyingMacs(ON_LINK.changing)).toEqual([]);
-    expect(await berth.address("changing", ns)).toBe(ON_LINK.changing);
+    expect(await tenant.address("changing")).toBe(ON_LINK.changing);
   }
 
   /** Runs a change, during which no node may send ARP for the BGP-only address. */

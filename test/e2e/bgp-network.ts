@@ -2,7 +2,7 @@
  * The setup of docs/bgp.md in the lab: FRR on the nodes' default gateway, BIRD on c2, and the client "remote" behind both.
  * The routers' configurations and the objects come from that page.
  */
-import { expect } from "@jest/globals";
+import { beforeAll, expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { readPage } from "../docs/tables.ts";
 import { type ForwardingRouterKind, Router } from "../lab/addons/routers.ts";
@@ -10,7 +10,8 @@ import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { type Berth, target } from "./berth.ts";
-import { withLabSubnets } from "./manifests.ts";
+import type { TenantFixture } from "./fixture.ts";
+import { bgpPeer, withLabSubnets } from "./manifests.ts";
 
 export const ALL_NODES = ["n1", "n2", "n3"] as const;
 export const ROUTER_HOSTS = { frr: "cp", bird: "c2" } as const;
@@ -27,19 +28,28 @@ export function documentedObjects(): readonly object[] {
   return loadAll(documented("yaml")) as object[];
 }
 
-/** A BGPPeer for a router in the page's AS. */
-export function bgpPeer(name: string, spec: object): object {
-  return { apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name }, spec: { asn: 64500, ...spec } };
-}
-
-export interface BgpOverrides {
+interface BgpOverrides {
   /** Edits a router's configuration from the page. */
   readonly config?: (text: string, kind: ForwardingRouterKind) => string;
   /** Further spec fields for the BGPPeers "router" (FRR) and "bird". */
   readonly peers?: { readonly router?: object; readonly bird?: object };
 }
 
-export class BgpNetwork {
+/** Starts a router on its host in the lab. */
+export function startRouter(lab: Lab, kind: ForwardingRouterKind, config = documented(kind)): Promise<Router> {
+  const { name, namespace } = lab.host(ROUTER_HOSTS[kind]);
+  return Router.start({ kind, namespace, config, spawn: (argv) => lab.spawn(name, argv) });
+}
+
+/** Starts the routers before the tests, and stops them afterwards. */
+export function useBgpNetwork({ berth, onCleanUp }: TenantFixture, overrides?: BgpOverrides): BgpNetwork {
+  const network = new BgpNetwork(berth);
+  beforeAll(() => network.start(overrides), 600_000);
+  onCleanUp(() => network.stop());
+  return network;
+}
+
+class BgpNetwork {
   readonly #routers = new Map<ForwardingRouterKind, Router>();
   #overrides: BgpOverrides = {};
   readonly #berth: Berth;
@@ -65,10 +75,8 @@ export class BgpNetwork {
   }
 
   async #startRouter(kind: ForwardingRouterKind): Promise<void> {
-    const { name, namespace } = this.#lab.host(ROUTER_HOSTS[kind]);
-    const spawn = (argv: readonly string[]) => this.#lab.spawn(name, argv);
-    const config = this.#overrides.config?.(documented(kind), kind) ?? documented(kind);
-    this.#routers.set(kind, await Router.start({ kind, namespace, config, spawn }));
+    const config = this.#overrides.config?.(documented(kind), kind);
+    this.#routers.set(kind, await startRouter(this.#lab, kind, config));
   }
 
   /** The running router. A restart replaces it. */
@@ -91,7 +99,6 @@ export class BgpNetwork {
   async stop(): Promise<void> {
     for (const router of this.#routers.values()) await router.stop();
     await removeRemoteSegment(this.#hosts);
-    await this.#berth.kubectl("delete", "--ignore-not-found", "bgpp/router", "bgpp/bird", "ippool/routed");
   }
 
   /** How many sessions each router has lost so far. */
@@ -110,9 +117,8 @@ export class BgpNetwork {
         const actual = addresses.map((address) => routes[address] ?? []);
         expect({ [router.kind]: actual }).toEqual({ [router.kind]: expected });
       }
-      return true;
     };
-    await this.#lab.waitFor(`the next hops of ${addresses.join(", ")} to be [${nodes.join(", ")}]`, matches, {
+    await this.#lab.eventually(`the next hops of ${addresses.join(", ")} to be [${nodes.join(", ")}]`, matches, {
       timeoutMs,
     });
   }
@@ -152,17 +158,11 @@ export class BgpNetwork {
     expect(await this.routeChanges(addresses, change)).toEqual({ frr: [], bird: [] });
   }
 
-  /** Merges fields into the spec of an object such as "bgpp/router". */
-  patch(object: string, spec: object): Promise<string> {
-    return this.#berth.kubectl("patch", object, "--type=merge", "-p", JSON.stringify({ spec }));
-  }
-
   /** Waits until a BGPPeer's status contains `expected`. */
   async untilPeerStatus(name: string, expected: Record<string, unknown>): Promise<void> {
-    await this.#lab.waitFor(`the status of BGPPeer ${name}`, async () => {
+    await this.#lab.eventually(`the status of BGPPeer ${name}`, async () => {
       const { status } = await this.#lab.get<{ status: unknown }>(`/apis/berth.dev/v1alpha1/bgppeers/${name}`);
       expect(status).toMatchObject(expected);
-      return true;
     });
   }
 }

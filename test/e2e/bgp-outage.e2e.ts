@@ -1,32 +1,18 @@
 /** Tests with four routers that edits of BGPPeers and rollouts leave no address without a route. */
-import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
+import { beforeAll, expect, jest, test } from "@jest/globals";
 import { FourRouters, type Outages } from "../bench/bgp/four-routers.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth } from "./berth.ts";
+import { useBerth } from "./fixture.ts";
 
 jest.setTimeout(400_000);
 
 const NO_OUTAGE = { frr: 0, bird: 0, gobgp: 0, openbgpd: 0 };
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let routers: FourRouters;
+const { lab, berth, onCleanUp } = useBerth();
+const routers = new FourRouters(berth);
 
-beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  routers = new FourRouters(berth);
-  await berth.install();
-  await routers.createServices();
-}, 600_000);
+beforeAll(() => routers.createServices(), 600_000);
 
-afterAll(async () => {
-  await routers.remove();
-  await shared.release();
-});
+onCleanUp(() => routers.remove());
 
 function expectOutageOnlyWithOneNode({ single, ...others }: Outages): void {
   expect(others).toEqual({ cluster: NO_OUTAGE, local: NO_OUTAGE });
@@ -44,8 +30,7 @@ test("so does a rollout without graceful restart", async () => {
 });
 
 test("an edit that the router rejects costs one node's session, is reported, and can be reverted", async () => {
-  const setLocalAsn = (localASN: number) =>
-    berth.kubectl("patch", "bgpp/frr", "--type=merge", "-p", JSON.stringify({ spec: { localASN } }));
+  const setLocalAsn = (localASN: number) => berth.patchSpec("bgpp/frr", { localASN });
   const readHalt = async () =>
     (await routers.peer("frr")).status?.conditions?.find(({ reason }) => reason === "ResetFailed");
   await routers.connect();

@@ -1,17 +1,15 @@
-/** Tests BGP passwords and an unnumbered peer with the real image, its permissions and real routers. */
-import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, expect, test } from "@jest/globals";
 import { Router } from "../lab/addons/routers.ts";
 import { run, runOrThrow } from "../lab/host/run.ts";
-import type { Lab } from "../lab/lab.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { ALL_NODES, BgpNetwork } from "./bgp-network.ts";
-import { backend, namespace, service } from "./manifests.ts";
+import { berthNamespace, optionalManifestPath } from "./berth.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { bgpPeer } from "./manifests.ts";
 
 const ns = "bgp-peers";
-const PERMISSION = fileURLToPath(new URL("../../deploy/optional/bgp-passwords.yaml", import.meta.url));
+const PERMISSION = optionalManifestPath("bgp-passwords");
 const SECRET = "bgp-password";
 const [FIRST, SECOND] = ["first-s3cret", "second-s3cret"];
 /** A direct link from n1 to c1, with only link-local addresses. */
@@ -24,48 +22,32 @@ router bgp 64501
   neighbor ${LINK} activate
 `;
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant, onCleanUp } = fixture;
+// FRR 8.4 does not apply a changed password to a listen range, so each node is a neighbour.
+const neighbours = lab.nodes.map(({ ipv4 }) => `neighbor ${ipv4} peer-group nodes`);
+const network = useBgpNetwork(fixture, {
+  config: (text) =>
+    text.replace(/bgp listen range .*/, [`neighbor nodes password ${FIRST}`, ...neighbours].join("\n ")),
+  peers: { router: { passwordSecret: SECRET } },
+});
 let unnumbered: Router | undefined;
 let monitors: readonly Spawned[] = [];
 let addresses: readonly string[];
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  // FRR 8.4 does not apply a changed password to a listen range, so each node is a neighbour.
-  const neighbours = ALL_NODES.map((name) => `neighbor ${lab.node(name).ipv4} peer-group nodes`);
-  await network.start({
-    config: (text) =>
-      text.replace(/bgp listen range .*/, [`neighbor nodes password ${FIRST}`, ...neighbours].join("\n ")),
-    peers: { router: { passwordSecret: SECRET } },
-  });
-  const annotations = { "berth.dev/pool": "routed" };
-  await berth.apply(
-    namespace(ns),
-    backend("web", ["n3"], ns),
-    service("web", { namespace: ns, annotations, families: "RequireDualStack" }),
-  );
-  await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
+  await berth.apply(tenant.serviceManifest("web", "routed", { families: "RequireDualStack" }));
+  await tenant.deploy("web", ["n3"]);
+  addresses = await tenant.addresses("web", 2);
 }, 600_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   await Promise.all(monitors.map((monitor) => monitor.stop()));
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "--ignore-not-found", "bgpp/unnumbered");
   await unnumbered?.stop();
   await run(["ip", "-n", lab.namespaceOf("n1"), "link", "delete", LINK]);
-  await network.stop();
   await berth.kubectl("delete", "--ignore-not-found", "-f", PERMISSION);
   await berth.kubectl("-n", berthNamespace, "delete", "--ignore-not-found", `secret/${SECRET}`);
-  await shared.release();
-}, 240_000);
+});
 
 function setPassword(password: string): Promise<void> {
   const metadata = { name: SECRET, namespace: berthNamespace };
@@ -105,7 +87,7 @@ test("a changed password resets one session of its BGPPeer, and the others follo
 
 test("an unnumbered peer is found once the link exists, and gets link-local next hops", async () => {
   const spec = { asn: 64501, interface: LINK, nodeSelector: { matchLabels: { "kubernetes.io/hostname": "n1" } } };
-  await berth.apply({ apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name: "unnumbered" }, spec });
+  await berth.apply(bgpPeer("unnumbered", spec));
   await network.untilPeerStatus("unnumbered", { downSessions: [{ reason: "NoInterface" }] });
   const [node, router] = [lab.namespaceOf("n1"), lab.namespaceOf("c1")];
   await runOrThrow(["ip", "-n", node, "link", "add", LINK, "up", "type", "veth", "peer", LINK, "netns", router]);
@@ -113,10 +95,9 @@ test("an unnumbered peer is found once the link exists, and gets link-local next
   await network.untilPeerStatus("unnumbered", { downSessions: [{ reason: "NoRouter" }] });
   const spawn = (argv: readonly string[]) => lab.spawn("c1", argv);
   unnumbered = await Router.start({ kind: "frr", namespace: router, config: UNNUMBERED_FRR, spawn });
-  await lab.waitFor("the unnumbered routes", async () => {
+  await lab.eventually("the unnumbered routes", async () => {
     const linkLocal = [expect.stringMatching(/^fe80:/)];
     expect(await unnumbered?.routes()).toEqual(Object.fromEntries(addresses.map((address) => [address, linkLocal])));
-    return true;
   });
 });
 
@@ -128,14 +109,14 @@ test("without the Secret, the sessions stay and an update waits; with it, the up
   await network.untilPeerStatus("router", { sessions: "3/3", conditions });
   await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
   const isBlocked = async () =>
-    (await berth.kubectl("-n", berthNamespace, "get", "events")).includes("session with BGPPeer router") || undefined;
-  await lab.waitFor("a startup probe to name the Secret", isBlocked, { timeoutMs: 60_000 });
+    (await berth.kubectl("-n", berthNamespace, "get", "events")).includes("session with BGPPeer router");
+  await lab.waitUntil("a startup probe to name the Secret", isBlocked, { timeoutMs: 60_000 });
   expect(network.router("frr").sessionDrops).toBe(drops);
 
   await setPassword(SECOND);
   await berth.ready();
   // The routers drop what a new speaker has not announced again after the default restartSeconds at the latest.
-  await new Promise((resolve) => setTimeout(resolve, 16_000));
+  await sleep(16_000);
   const changes = monitors.map(({ lines }) => lines.filter((line) => addresses.some((one) => line.includes(one))));
   expect(changes).toEqual([[], []]);
   expect([network.router("frr").sessionDrops, unnumbered?.sessionDrops]).toEqual([drops + ALL_NODES.length, 1]);

@@ -1,41 +1,32 @@
 /** Tests how BGP recovers when a speaker, a node, a router or the API server fails. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, beforeEach, expect, test } from "@jest/globals";
+import { beforeAll, beforeEach, expect, test } from "@jest/globals";
 import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { NamespaceProcess } from "../speaker/network/namespaces.ts";
-import { Berth, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, bgpPeer } from "./bgp-network.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { target } from "./berth.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, bgpPeer, manualPool, service } from "./manifests.ts";
 
 const ns = "bgp-recovery";
 const routed = { namespace: ns, app: "web", annotations: { "berth.dev/pool": "routed" } };
 const PEERS = ["router", "bird"];
 const LAYER2_ADDRESS = "10.99.0.231";
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant } = fixture;
+const network = useBgpNetwork(fixture);
 let addresses: readonly string[];
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start();
   await berth.apply(
-    namespace(ns),
     backend("web", ["n3"], ns),
     service("web", { ...routed, families: "RequireDualStack" }),
-    pool(ns, [`${LAYER2_ADDRESS}/32`], { autoAssign: false }),
+    manualPool(ns, [`${LAYER2_ADDRESS}/32`]),
     service("layer2", { ...routed, annotations: { "berth.dev/pool": ns } }),
   );
   await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
+  addresses = await tenant.addresses("web", 2);
 }, 600_000);
 
 beforeEach(async () => {
@@ -44,22 +35,15 @@ beforeEach(async () => {
   for (const address of addresses) await berth.waitUntilReachable("remote", target(address));
 }, 120_000);
 
-afterAll(async () => {
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "ippool", ns);
-  await network.stop();
-  await shared.release();
-}, 240_000);
-
 async function untilSessions(sessions: string): Promise<void> {
   for (const name of PEERS) await network.untilPeerStatus(name, { sessions });
 }
 
 /** Returns a sample of n1's speaker for its session with FRR, or NaN if there is none. */
 async function metric(name: string, labels = ""): Promise<number> {
-  const { stdout } = await lab.exec("n1", [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
+  const metrics = await berth.speakerMetrics("n1");
   const series = `berth_speaker_bgp_${name}{peer="router",address="${lab.controlPlane.ipv4}"${labels}} `;
-  return Number(stdout.split(series)[1]?.split("\n")[0]);
+  return Number(metrics.split(series)[1]?.split("\n")[0]);
 }
 
 test("a router resets its sessions, stops and returns, and status, events and metrics follow", async () => {
@@ -71,8 +55,9 @@ test("a router resets its sessions, stops and returns, and status, events and me
 
   const changes = await network.routeChanges(addresses, async () => {
     await network.router("frr").command("clear bgp *");
-    await lab.waitFor("the reset to be counted", async () =>
-      (await metric("session_downs_total", ',reason="Notification"')) === 1 ? true : undefined,
+    await lab.waitUntil(
+      "the reset to be counted",
+      async () => (await metric("session_downs_total", ',reason="Notification"')) === 1,
     );
     await untilSessions("3/3");
     await network.untilNextHops(addresses, ALL_NODES);
@@ -104,7 +89,7 @@ test("a killed speaker restarts without a route change", async () => {
 
 test("a speaker that is frozen past the hold time loses its routes, and then announces only current ones", async () => {
   await berth.apply(service("before", routed));
-  const before = await berth.address("before", ns);
+  const before = await tenant.address("before");
   await network.untilNextHops([before], ALL_NODES);
   const speaker = { node: "n2", pod: await berth.speakerOn("n2") };
   await network.expectNoConnectionLost(addresses, async () => {
@@ -121,7 +106,7 @@ test("a speaker that is frozen past the hold time loses its routes, and then ann
     }
     await network.expectNoRouteChange([before], async () => {
       await lab.thaw(speaker);
-      await network.untilNextHops([...addresses, await berth.address("after", ns)], ALL_NODES);
+      await network.untilNextHops([...addresses, await tenant.address("after")], ALL_NODES);
     });
   });
 });
@@ -180,7 +165,7 @@ test("routers that flood, send garbage, stay silent or reset disturb neither lay
 // This comes last, because the control plane needs up to a minute to recover.
 test("without the API server, the routes stay, and a restarted router gets them again", async () => {
   await berth.apply(service("obsolete", routed));
-  const obsolete = await berth.address("obsolete", ns);
+  const obsolete = await tenant.address("obsolete");
   await network.untilNextHops([obsolete], ALL_NODES);
   const drops = network.router("frr").sessionDrops;
   const changes = await network.routeChanges(addresses, async () => {

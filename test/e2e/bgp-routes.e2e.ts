@@ -1,69 +1,46 @@
 /** Tests a pool's `bgp.routes` by what the routers receive. FRR is an eBGP peer, and BIRD an iBGP peer. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
 import { readPage } from "../docs/tables.ts";
-import type { Lab } from "../lab/lab.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork } from "./bgp-network.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { target } from "./berth.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, onNodes, pool, service } from "./manifests.ts";
 
 const ns = "bgp-routes";
 const AGGREGATES = ["10.50.0.0/24", "fd00:50::/120"] as const;
 const inPool = (name: string) => ({ namespace: ns, app: "web", annotations: { "berth.dev/pool": name } });
-const onNodes = (...values: readonly string[]) => ({
-  matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values }],
-});
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant, onCleanUp } = fixture;
+const network = useBgpNetwork(fixture, {
+  config: (text, kind) => (kind === "bird" ? text.replace("local as 64500;", "local as 64512; direct;") : text),
+  peers: { bird: { asn: 64512 } },
+});
 let addresses: readonly string[];
 /** The address of a Service in a second pool, which no test edits. */
 let otherAddress: string;
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start({
-    config: (text, kind) => (kind === "bird" ? text.replace("local as 64500;", "local as 64512; direct;") : text),
-    peers: { bird: { asn: 64512 } },
-  });
   await berth.apply(
-    namespace(ns),
     backend("web", ["n3"], ns),
     service("web", { ...inPool("routed"), families: "RequireDualStack" }),
     pool("other", ["10.50.1.1/32"], { bgp: { routes: [{ nodeSelector: onNodes("n2") }] } }),
     service("other", inPool("other")),
   );
   await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
-  [otherAddress = ""] = await berth.addresses("other", 1, ns);
+  addresses = await tenant.addresses("web", 2);
+  [otherAddress = ""] = await tenant.addresses("other", 1);
   await network.untilNextHops(addresses, ALL_NODES);
   await network.untilNextHops([otherAddress], ["n2"]);
 }, 600_000);
 
-afterAll(async () => {
-  await berth.kubectl("annotate", "node", "n1", `${DRAINED_ANNOTATION}-`);
-  await berth.deleteNamespace(ns);
-  await berth.kubectl("delete", "ippool", "other");
-  await network.stop();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => berth.kubectl("annotate", "node", "n1", `${DRAINED_ANNOTATION}-`));
 
-const patchPool = (spec: object) => network.patch("ippool/routed", spec);
+const patchPool = (spec: object) => berth.patchSpec("ippool/routed", spec);
 const setRoutes = (...routes: readonly object[]) => patchPool({ bgp: { routes } });
-
-/** Retries `check` until its assertions hold. */
-async function eventually(what: string, check: () => Promise<void>): Promise<void> {
-  await lab.waitFor(what, () => check().then(() => true));
-}
 
 interface FrrPath {
   readonly aspath: { readonly string: string };
@@ -94,7 +71,7 @@ test("attributes reach the routers in both families, follow edits, and stay off 
     { communities: ["4200000000:1:2"], prepend: 2, localPreference: 300 },
   );
   for (const address of addresses)
-    await eventually(`the attributes of ${address}`, async () => {
+    await lab.eventually(`the attributes of ${address}`, async () => {
       const expected = "64512 64512 64512, 7, 64512:100 no-export, 4200000000:1:2";
       expect(await frrPaths(address)).toEqual(fromAllNodes(expected));
       const atBird = await network.router("bird").command(`show route for ${address} all`);
@@ -109,7 +86,7 @@ test("attributes reach the routers in both families, follow edits, and stay off 
     });
   expect(await frrPaths(otherAddress)).toEqual({ n2: "64512" });
   await setRoutes();
-  await eventually("plain routes", async () =>
+  await lab.eventually("plain routes", async () =>
     expect(await frrPaths(addresses[0] ?? "")).toEqual(fromAllNodes("64512")),
   );
 });
@@ -121,7 +98,7 @@ test("entries select peers and nodes, each with its own communities", async () =
     { peers: ["router"], nodeSelector: onNodes("n2"), communities: ["1:2"] },
     { peers: ["bird"], nodeSelector: onNodes("n3") },
   );
-  await eventually("each router's own routes", async () => {
+  await lab.eventually("each router's own routes", async () => {
     expect(await frrPaths(address)).toEqual({ n1: "64512, 1:1", n2: "64512, 1:1 1:2" });
     expect(await network.router("bird").nextHops(address)).toEqual([lab.node("n3").ipv4]);
   });
@@ -131,7 +108,7 @@ test("a selector that matches no node withdraws only that pool's routes, until a
   await setRoutes({ nodeSelector: { matchLabels: { edge: "true" } } });
   await network.untilNextHops(addresses, []);
   await network.untilNextHops([otherAddress], ["n2"]);
-  await eventually("the condition to name the selector", async () =>
+  await lab.eventually("the condition to name the selector", async () =>
     expect(await berth.kubectl("get", "virtualips", "-o", "yaml")).toContain("bgp.routes of IPPool"),
   );
   await berth.kubectl("label", "node", "n3", "edge=true");
@@ -152,7 +129,7 @@ test("a drained node withdraws only once the selector matches another node", asy
 
 test("an aggregate that reaches beyond the pool is refused, and the routes stay", async () => {
   await setRoutes({ prefixLength: { ipv4: 24 } });
-  await eventually("the pool to report the aggregate", async () =>
+  await lab.eventually("the pool to report the aggregate", async () =>
     expect(await berth.kubectl("get", "ippool/routed", "-o", "json")).toContain("24 gives 10.50.0.0/24, which reaches"),
   );
   await network.untilNextHops(addresses, ["n1", "n3"]);
@@ -162,7 +139,7 @@ test("an aggregate that reaches beyond the pool is refused, and the routes stay"
 test("aggregates replace the host routes without a lost connection, but Local keeps its host route", async () => {
   await patchPool({ addresses: AGGREGATES, bgp: { routes: [] } });
   await berth.apply(service("local", { ...inPool("routed"), policy: "Local" }));
-  const local = await berth.addresses("local", 1, ns);
+  const local = await tenant.addresses("local", 1);
   await network.untilNextHops(addresses, ALL_NODES);
   const clients = addresses.map((address) => lab.connect("remote", target(address), { everyMs: 20 }));
   for (const client of clients) await client.untilOk(10);
@@ -177,11 +154,9 @@ test("aggregates replace the host routes without a lost connection, but Local ke
 
 test("an aggregate stays until its last Service is deleted, and delays no release", async () => {
   await berth.apply(service("second", inPool("routed")));
-  await berth.addresses("second", 1, ns);
+  await tenant.addresses("second", 1);
   await berth.kubectl("-n", ns, "delete", "service", "web");
-  await eventually("the VirtualIPs to be deleted", async () =>
-    expect((await berth.vips()).filter(({ spec }) => addresses.includes(spec.address))).toEqual([]),
-  );
+  await berth.untilReleased(...addresses);
   await network.untilNextHops([AGGREGATES[0]], ALL_NODES);
   await network.untilNextHops([AGGREGATES[1]], []);
 });
@@ -189,7 +164,7 @@ test("an aggregate stays until its last Service is deleted, and delays no releas
 test("a node does not install the router's routes", async () => {
   const frr = network.router("frr");
   await frr.command("configure\nrouter bgp\nno bgp network import-check\naddress-family ipv4\nnetwork 198.51.100.0/24");
-  await eventually("FRR to send its route", async () =>
+  await lab.eventually("FRR to send its route", async () =>
     expect(await frr.command(`show bgp ipv4 neighbors ${lab.node("n1").ipv4} advertised-routes`)).toContain(
       "198.51.100.0",
     ),
@@ -204,8 +179,8 @@ test("the manual's example gives what it says, and no edit has reset a session",
   const example = /```yaml\n(bgp:[^`]+)/.exec(readPage("bgp.md"))?.[1] ?? "";
   await berth.kubectl("label", "node", "n1", "rack=backup");
   await patchPool(load(example) as object);
-  const [address = ""] = await berth.addresses("second", 1, ns);
-  await eventually("the example's routes", async () =>
+  const [address = ""] = await tenant.addresses("second", 1);
+  await lab.eventually("the example's routes", async () =>
     expect(await frrPaths(address)).toEqual({
       ...fromAllNodes("64512, 64512:100 no-export"),
       n1: "64512 64512 64512, 64512:100 no-export",

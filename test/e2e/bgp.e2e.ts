@@ -1,43 +1,27 @@
 /** Follows docs/bgp.md with real routers: sessions, routes, traffic and planned withdrawals. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, BgpNetwork, documentedObjects } from "./bgp-network.ts";
-import { backend, example, namespace, service } from "./manifests.ts";
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, expect, test } from "@jest/globals";
+import { EXCLUDE_LABEL } from "../../lib/model/node.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { ALL_NODES, documentedObjects, useBgpNetwork } from "./bgp-network.ts";
+import { useTenant } from "./fixture.ts";
+import { example } from "./manifests.ts";
 
 const ns = "bgp";
-const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let network: BgpNetwork;
+const fixture = useTenant(ns);
+const { lab, berth, tenant, onCleanUp } = fixture;
+const network = useBgpNetwork(fixture);
 let addresses: readonly string[];
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  network = new BgpNetwork(berth);
-  await berth.install();
-  await network.start();
-  const annotations = { "berth.dev/pool": "routed" };
-  await berth.apply(
-    namespace(ns),
-    backend("web", ["n3"], ns),
-    service("web", { namespace: ns, annotations, families: "RequireDualStack" }),
-  );
-  await berth.rollout("web", ns);
-  addresses = await berth.addresses("web", 2, ns);
+  await berth.apply(tenant.serviceManifest("web", "routed", { families: "RequireDualStack" }));
+  await tenant.deploy("web", ["n3"]);
+  addresses = await tenant.addresses("web", 2);
 }, 600_000);
 
-afterAll(async () => {
-  await berth.kubectl("label", "node", "n2", `${EXCLUDE_LABEL}-`);
-  await berth.deleteNamespace(ns);
-  await network.stop();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => berth.kubectl("label", "node", "n2", `${EXCLUDE_LABEL}-`));
 
 test("the example file has the page's objects", () => {
   expect(example("bgp")).toEqual(documentedObjects());
@@ -91,11 +75,11 @@ test("a deleted Service keeps its VirtualIPs until the last node has withdrawn i
     await berth.kubectl("-n", ns, "delete", "service", "web");
     await network.untilNextHops(addresses, ["n1"]);
     // Give the controller time to release the addresses too early.
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    await sleep(1_500);
     expect(await remaining()).toHaveLength(2);
   } finally {
     await lab.thaw(speaker);
   }
   await network.untilNextHops(addresses, []);
-  await lab.waitFor("the VirtualIPs to be deleted", async () => ((await remaining()).length === 0 ? true : undefined));
+  await berth.untilReleased(...addresses);
 });

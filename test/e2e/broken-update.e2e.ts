@@ -1,11 +1,10 @@
 /** Updates that cannot work, rolled out under traffic: each must stall, be diagnosed by `doctor`, and be undone. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import type { Finding } from "../../cli/doctor/finding.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { RELEASED_COMMITS, releasedBerth } from "../lab/toolchain/released.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 const ns = "broken-update";
@@ -26,24 +25,19 @@ interface BrokenUpdate {
   readonly cause: RegExp;
 }
 
-let shared: SharedLab;
-let berth: Berth;
-let tenant: Tenant;
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let addresses: readonly string[];
 
 const kubectl = (...args: readonly string[]) => berth.kubectl("-n", berthNamespace, ...args);
 
 beforeAll(async () => {
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  tenant = new Tenant(berth, ns);
-  await Promise.all([berth.install(), tenant.build()]);
+  await tenant.deployBackends();
   await berth.apply(
     manualPool(ns, ["10.99.0.216/30", "fd99::214/126"]),
     tenant.serviceManifest("web", ns, { families: "RequireDualStack" }),
   );
   addresses = await tenant.addresses("web", 2);
-  await tenant.expectReachable(...addresses);
+  await berth.expectReachable(...addresses);
   await kubectl("create", "serviceaccount", READER);
   await kubectl("create", "clusterrole", READER, "--verb=get,list,watch", "--resource=*.*");
   await kubectl(
@@ -55,11 +49,7 @@ beforeAll(async () => {
   );
 }, 600_000);
 
-afterAll(async () => {
-  await kubectl("delete", "serviceaccount,clusterrole,clusterrolebinding", READER);
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => kubectl("delete", "serviceaccount,clusterrole,clusterrolebinding", READER));
 
 async function podStates() {
   const pods = (await Promise.all(BOTH.map((component) => berth.pods(component)))).flat();
@@ -74,9 +64,7 @@ async function podStates() {
 }
 
 async function doctorFaults(): Promise<readonly string[]> {
-  const { lab } = berth;
-  const cli = [process.execPath, `${sourceDir}../../cli/main.ts`, "--kubeconfig", lab.kubeconfigPath];
-  const findings: readonly Finding[] = JSON.parse((await lab.exec("cp", [...cli, "doctor", "-o", "json"])).stdout);
+  const findings: readonly Finding[] = JSON.parse((await berth.cli("cp", ["doctor", "-o", "json"])).stdout);
   return findings.filter(({ isGood }) => !isGood).map(({ message }) => message);
 }
 
@@ -84,9 +72,8 @@ async function expectDiagnosis(components: readonly Component[], cause: RegExp):
   const expected = components.map((one) => expect.stringMatching(`${cause.source}.*rollout undo ${WORKLOADS[one]}`));
   const diagnosed = async () => {
     expect(await doctorFaults()).toEqual(expected);
-    return true;
   };
-  await berth.lab.waitFor("doctor to name the cause", diagnosed, { timeoutMs: 90_000, everyMs: 4_000 });
+  await lab.eventually("doctor to name the cause", diagnosed, { timeoutMs: 90_000, everyMs: 4_000 });
 }
 
 async function expectStall({ components = BOTH, path, value, cause }: BrokenUpdate): Promise<void> {
@@ -143,7 +130,7 @@ test("an update with an outdated CRD stalls at the first pod", async () => {
 
 test("rolling back only the image works, although a released image has no startup probe script", async () => {
   const [, commit] = RELEASED_COMMITS;
-  await berth.lab.loadImage((await releasedBerth(commit)).archivePath);
+  await lab.loadImage((await releasedBerth(commit)).archivePath);
   await underTraffic(async () => {
     await kubectl("set", "image", ...Object.values(WORKLOADS), `*=localhost/berth:${commit}`);
     await berth.ready();

@@ -2,57 +2,40 @@
  * Berth on real Cilium without kube-proxy, in a lab with BERTH_LAB_NETWORK=cilium. The fault matrix's rows for a pulled
  * cable and for markPodsNotReady run in that lab too.
  */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { AGENT_NOT_READY_TAINT } from "../../lib/model/node.ts";
 import { CliRunner } from "../cli/program.ts";
 import { renderCiliumChart, untilForwarding } from "../lab/addons/cilium.ts";
-import type { Lab } from "../lab/lab.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { pool } from "./manifests.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool, pool } from "./manifests.ts";
 
 const ns = "cilium";
 const DUAL_STACK = { families: "RequireDualStack" } as const;
 
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let program: CliRunner;
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
 
 beforeAll(async () => {
   program = await CliRunner.lay();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
   expect(lab.programProcess("cilium-operator")).toBeDefined();
-  await berth.install();
-  await tenant.build();
+  await tenant.deployBackends();
   await berth.apply(pool(ns, ["10.99.0.120-10.99.0.139", "fd99::120-fd99::139"]));
 }, 600_000);
 
-afterAll(async () => {
-  await program.remove();
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => program.remove());
 
 /** Runs the plugin on a client, and returns its output. */
 async function plugin(...args: readonly string[]): Promise<string> {
-  const argv = [process.execPath, program.path, "--kubeconfig", lab.kubeconfigPath, ...args];
-  return (await lab.exec("c1", argv, { timeoutMs: 60_000 })).stdout;
+  return (await berth.cli("c1", args, program.path)).stdout;
 }
 
 async function untilDoctorReports(text: RegExp): Promise<void> {
   const check = async () => {
     expect(await plugin("doctor")).toMatch(text);
-    return true;
   };
-  await lab.waitFor(`doctor to report ${text}`, check, { everyMs: 1_000 });
+  await lab.eventually(`doctor to report ${text}`, check, { everyMs: 1_000 });
 }
 
 test.each(["Cluster", "Local"] as const)("with policy %s, both families carry HTTP, TCP and UDP", async (policy) => {
@@ -106,26 +89,20 @@ test("when a pool of Cilium makes it clear Service status, the event and doctor 
     await berth.kubectl("delete", "ciliumloadbalancerippool", ns);
   }
   expect(await tenant.address("contested")).toBe(address);
-  await tenant.expectReachable(address);
-  await lab.waitFor(
-    "doctor to stop naming Cilium",
-    async () => !(await plugin("doctor")).includes("lb-ipam") || undefined,
-  );
+  await berth.expectReachable(address);
+  await lab.waitUntil("doctor to stop naming Cilium", async () => !(await plugin("doctor")).includes("lb-ipam"));
 });
 
 test("keepConnections is not reported as working, although the agent serves kube-proxy's health port", async () => {
-  const patch = `${sourceDir}../../deploy/optional/nftables-patch.yaml`;
-  await berth.kubectl("-n", berthNamespace, "patch", "daemonset", "berth-speaker", "--patch-file", patch);
   try {
-    await berth.ready();
+    await berth.applyNftablesPatch();
     await untilDoctorReports(/keepConnections may not work.*runs Cilium/);
     for (const { name } of lab.nodes) {
       const report = async () => {
         const lease = await berth.speakerLease(name);
         expect(lease && readNftablesReport(lease).working).toEqual(["answerPing"]);
-        return true;
       };
-      await lab.waitFor(`the report of ${name}`, report);
+      await lab.eventually(`the report of ${name}`, report);
     }
   } finally {
     await berth.kubectl("-n", berthNamespace, "rollout", "undo", "daemonset/berth-speaker");
@@ -140,20 +117,20 @@ test("a node whose agent is stopped gets no new address, and gives up its own", 
   await berth.apply(tenant.serviceManifest("existing", "preferring"));
   const existing = await tenant.address("existing");
   await berth.holder(existing, (node) => node === victim, 60_000);
-  await tenant.expectReachable(existing);
+  await berth.expectReachable(existing);
 
   await lab.stopProgram(`cilium-${victim}`);
   try {
     const isTainted = async () =>
-      (await berth.kubectl("get", "node", victim, "-o", "json")).includes(AGENT_NOT_READY_TAINT) || undefined;
-    await lab.waitFor("Cilium's operator to taint the node", isTainted, { timeoutMs: 60_000, everyMs: 500 });
+      (await berth.kubectl("get", "node", victim, "-o", "json")).includes(AGENT_NOT_READY_TAINT);
+    await lab.waitUntil("Cilium's operator to taint the node", isTainted, { timeoutMs: 60_000, everyMs: 500 });
     await berth.apply(tenant.serviceManifest("added", "preferring"));
     const added = await tenant.address("added");
     expect(await berth.holder(added)).not.toBe(victim);
-    await tenant.expectReachable(added, existing);
+    await berth.expectReachable(added, existing);
     await untilDoctorReports(/Cilium's agent is not ready on n1/);
     await berth.holder(existing, (node) => node !== victim, 140_000);
-    await tenant.expectReachable(existing);
+    await berth.expectReachable(existing);
   } finally {
     lab.startProgram(`cilium-${victim}`);
     await untilForwarding(lab);

@@ -2,19 +2,16 @@
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import type { Status } from "../../controller/view/status.ts";
 import { CliRunner } from "../cli/program.ts";
-import type { Lab } from "../lab/lab.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { backend, pool } from "./manifests.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool, pool } from "./manifests.ts";
 
 const ns = "cli";
-const program = `${sourceDir}../../cli/main.ts`;
 /** The commands of the last run with what they printed, for people to read. */
 const transcript = `${sourceDir}../../build/cli-transcript.txt`;
 
@@ -32,34 +29,17 @@ const SERVICE_LB = {
   },
 };
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
+const { lab, berth, tenant } = useTenant(ns);
 
 beforeAll(async () => {
   mkdirSync(dirname(transcript), { recursive: true });
   writeFileSync(transcript, "");
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
-  await berth.install();
-  await tenant.build();
+  await tenant.deployBackends();
 }, 600_000);
 
-afterAll(async () => {
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
-
-/**
- * Returns the command's output, preceded by the exit code if that is not 0. It runs in the control plane's namespace,
- * because the host is not on the nodes' network.
- */
+/** Returns the command's output, preceded by the exit code if that is not 0. */
 async function run(...args: readonly string[]): Promise<string> {
-  const argv = [process.execPath, program, "--kubeconfig", lab.kubeconfigPath, "-n", ns, ...args];
-  const { code, stdout, stderr } = await lab.exec("cp", argv);
+  const { code, stdout, stderr } = await berth.cli("cp", ["-n", ns, ...args]);
   const head = `# ${expect.getState().currentTestName}\n$ kubectl berth ${args.join(" ")}`;
   appendFileSync(transcript, `${head}\n${stdout}${stderr}(exit code ${code})\n\n`);
   return `${code === 0 ? "" : code}${stdout}${stderr}`;
@@ -161,14 +141,8 @@ test("doctor passes on a healthy cluster and reaches its address", async () => {
 
 test("doctor finds exactly the three injected faults", async () => {
   await berth.apply(pool("far", ["192.168.77.0/28"]));
-  await berth.kubectl(
-    "-n",
-    "kube-system",
-    "create",
-    "configmap",
-    "kube-proxy",
-    "--from-literal=config.conf=mode: ipvs",
-  );
+  const config = "--from-literal=config.conf=mode: ipvs";
+  await berth.kubectl("-n", "kube-system", "create", "configmap", "kube-proxy", config);
   await berth.apply(SERVICE_LB);
   try {
     const text = await run("doctor");
@@ -187,26 +161,25 @@ test("doctor finds exactly the three injected faults", async () => {
 
 test("explains a Service whose pods are gone", async () => {
   await berth.kubectl("-n", ns, "scale", "deployment/web", "--replicas=0");
-  await lab.waitFor("explain to name the pods", async () =>
-    (await advice("first")).includes("No pod matches the selector app=web") ? true : undefined,
+  await lab.waitUntil("explain to name the pods", async () =>
+    (await advice("first")).includes("No pod matches the selector app=web"),
   );
-  await berth.apply(backend("web", ["n2"], ns));
-  await berth.rollout("web", ns);
+  await tenant.deploy("web", ["n2"]);
 }, 60_000);
 
 test("explains nodes that the pool excludes, and an address that a foreign host uses", async () => {
   const address = await tenant.address("first");
   await berth.apply(manualPool("small", ["10.99.0.40/32"], { l2: { nodeSelector: { matchLabels: { no: "node" } } } }));
-  await lab.waitFor("explain to name the selector", async () =>
-    (await advice("first")).includes("does not match the pool's nodeSelector") ? true : undefined,
+  await lab.waitUntil("explain to name the selector", async () =>
+    (await advice("first")).includes("does not match the pool's nodeSelector"),
   );
   await berth.apply(manualPool("small", ["10.99.0.40/32"]));
   await berth.holder(address);
   await lab.exec("c2", ["ip", "address", "add", `${address}/32`, "dev", "eth0"]);
   try {
     await lab.exec("c2", ["arping", "-U", "-c", "2", "-S", address, "-i", "eth0", address]);
-    await lab.waitFor("explain to name the host", async () =>
-      (await advice("first")).includes("a host outside the cluster, replies for") ? true : undefined,
+    await lab.waitUntil("explain to name the host", async () =>
+      (await advice("first")).includes("a host outside the cluster, replies for"),
     );
   } finally {
     await lab.exec("c2", ["ip", "address", "del", `${address}/32`, "dev", "eth0"]);

@@ -1,45 +1,27 @@
 /** Tests keepConnections, answerPing and `kubectl berth rebalance`. The tests run in order and change the settings. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { CONNECTIONS, ConnectionsFixture, ns } from "../bench/connections/fixture.ts";
 import { SCENARIOS } from "../bench/connections/scenarios.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { HttpClient, unusedPorts } from "../speaker/nftables/http-client.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useBerth } from "./fixture.ts";
 import { pool, service } from "./manifests.ts";
 
 const ALL_SURVIVE = { open: { ok: CONNECTIONS }, lost: {} };
 const ALL_RESET = { "connection reset by peer": CONNECTIONS };
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let fixture: ConnectionsFixture;
+const { lab, berth, onCleanUp } = useBerth();
+const fixture = new ConnectionsFixture(berth);
 
-beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  fixture = new ConnectionsFixture(berth);
-  await berth.install();
-  await fixture.build();
-}, 600_000);
+beforeAll(() => fixture.build(), 600_000);
 
-afterAll(async () => {
-  await lab.heal();
+onCleanUp(async () => {
   await fixture.clear();
-  await berth.kubectl("delete", "ippool", "routed", "--ignore-not-found");
   await berth.kubectl("-n", berthNamespace, "delete", "daemonset", "berth-speaker", "--cascade=foreground");
   for (const { name } of lab.nodes) await deleteTables(name);
   await berth.install();
-  await shared.release();
-}, 300_000);
-
-async function setEnv(...settings: readonly string[]): Promise<void> {
-  await berth.kubectl("-n", berthNamespace, "set", "env", "daemonset/berth-speaker", ...settings);
-  await berth.ready();
-}
+});
 
 async function deleteTables(node: string): Promise<void> {
   for (const family of ["ip", "ip6"]) await lab.exec(node, ["nft", "delete", "table", family, "berth"]);
@@ -54,9 +36,6 @@ async function isPingAnswered(host: string, address: string): Promise<boolean> {
   return stdout.includes(`bytes from ${address}:`);
 }
 
-const until = (what: string, isTrue: () => Promise<boolean>) =>
-  lab.waitFor(what, async () => (await isTrue()) || undefined);
-
 describe("without the capability", () => {
   test("by default there is no table and no reply to ping, and rebalance warns of resets", async () => {
     await fixture.moveTo("n1");
@@ -70,9 +49,11 @@ describe("without the capability", () => {
   });
 
   test("the settings change nothing, and an event and doctor say why", async () => {
-    await setEnv("BERTH_KEEP_CONNECTIONS=true", "BERTH_ANSWER_PING=true");
+    await berth.setSpeakerEnv("BERTH_KEEP_CONNECTIONS=true", "BERTH_ANSWER_PING=true");
     const problem = "keepConnections does not work: the speaker lacks the NET_ADMIN capability";
-    await until("doctor's warning", async () => (await fixture.cli("doctor")).includes(`Nodes n1, n2, n3: ${problem}`));
+    await lab.waitUntil("doctor's warning", async () =>
+      (await fixture.cli("doctor")).includes(`Nodes n1, n2, n3: ${problem}`),
+    );
     expect(await berth.kubectl("describe", "node", "n3")).toMatch(RegExp(`NftablesUnavailable.*${problem}`));
     expect(await SCENARIOS["move"]?.(fixture)).toEqual({ open: ALL_RESET, lost: {} });
   }, 240_000);
@@ -129,7 +110,7 @@ describe("with both settings", () => {
       await fixture.moveTo("n2");
       const before = (await berth.speakerLease("n2"))?.instance;
       await lab.kill({ node: "n2", pod: await berth.speakerOn("n2") });
-      await until("a new process on n2", async () => (await berth.speakerLease("n2"))?.instance !== before);
+      await lab.waitUntil("a new process on n2", async () => (await berth.speakerLease("n2"))?.instance !== before);
       await berth.kubectl("-n", berthNamespace, "delete", "pod", await berth.speakerOn("n1"));
       await berth.ready();
     });
@@ -153,23 +134,15 @@ describe("with both settings", () => {
 
   test("only the Service's source ranges get a reply", async () => {
     const { ipv4, ipv6 } = lab.host("c1");
-    const limit = (ranges: readonly string[]) =>
-      berth.kubectl(
-        "-n",
-        ns,
-        "patch",
-        "service",
-        "cluster",
-        "-p",
-        JSON.stringify({ spec: { loadBalancerSourceRanges: ranges } }),
-      );
+    const limit = (loadBalancerSourceRanges: readonly string[]) =>
+      berth.kubectl("-n", ns, "patch", "service/cluster", "-p", JSON.stringify({ spec: { loadBalancerSourceRanges } }));
     await limit([` ${ipv4}/32`, `${ipv6}/128`, "192.0.2.0/24", "192.0.2.7/25"]);
     for (const address of fixture.addressesOf("cluster")) {
-      await until(`${address} to ignore c2`, async () => !(await isPingAnswered("c2", address)));
+      await lab.waitUntil(`${address} to ignore c2`, async () => !(await isPingAnswered("c2", address)));
       expect(await isPingAnswered("c1", address)).toBe(true);
     }
     await limit([]);
-    await until("a reply to c2", () => isPingAnswered("c2", fixture.movable[0] ?? ""));
+    await lab.waitUntil("a reply to c2", () => isPingAnswered("c2", fixture.movable[0] ?? ""));
   });
 
   test("a BGP address replies to ping on any node", async () => {
@@ -182,7 +155,7 @@ describe("with both settings", () => {
     try {
       for (const { ipv4 } of lab.nodes) {
         await lab.exec("c1", ["ip", "route", "replace", address, "via", ipv4]);
-        await until(`a reply from ${ipv4}`, () => isPingAnswered("c1", address));
+        await lab.waitUntil(`a reply from ${ipv4}`, () => isPingAnswered("c1", address));
       }
     } finally {
       await lab.exec("c1", ["ip", "route", "del", address]);
@@ -191,14 +164,8 @@ describe("with both settings", () => {
 
   test("a packet that kube-proxy does not translate leaves no conntrack entry", async () => {
     for (const address of fixture.addressesOf("cluster")) {
-      await lab.exec("c1", [
-        lab.toolsPath,
-        "connect",
-        "--mode=tcp",
-        "--duration=100ms",
-        "--timeout=200",
-        target(address, 81),
-      ]);
+      const connect = [lab.toolsPath, "connect", "--mode=tcp", "--duration=100ms", "--timeout=200"];
+      await lab.exec("c1", [...connect, target(address, 81)]);
       const family = address.includes(":") ? "ipv6" : "ipv4";
       const list = ["conntrack", "-L", "-f", family, "-p", "tcp", "-d", address, "--dport", "81"];
       expect(await lab.exec(await berth.holder(address), list)).toMatchObject({ code: 0, stdout: "" });
@@ -207,7 +174,7 @@ describe("with both settings", () => {
 
   test("the speaker restores its tables after a firewall reload", async () => {
     await deleteTables("n3");
-    await until("both tables", async () => (await tablesOn("n3"))?.length === 2);
+    await lab.waitUntil("both tables", async () => (await tablesOn("n3"))?.length === 2);
     await fixture.moveTo("n1");
     expect(await fixture.during(() => fixture.moveTo("n3"))).toEqual(ALL_SURVIVE);
   });
@@ -217,7 +184,10 @@ describe("with both settings", () => {
       for (const { name } of lab.nodes)
         await lab.exec(name, ["sysctl", `net.netfilter.nf_conntrack_tcp_loose=${value}`]);
       for (const { name } of lab.nodes)
-        await until(`new rules on ${name}`, async () => (await rulesOn(name)).includes("invalid") === (value === 1));
+        await lab.waitUntil(
+          `new rules on ${name}`,
+          async () => (await rulesOn(name)).includes("invalid") === (value === 1),
+        );
     };
     await setLoose(0);
     try {
@@ -235,7 +205,7 @@ describe("with both settings", () => {
     expect(await isPingAnswered("c1", address)).toBe(false);
     for (const { name } of lab.nodes) await deleteTables(name);
     for (const { name } of lab.nodes)
-      await until(`the tables on ${name}`, async () => (await tablesOn(name))?.length === 2);
+      await lab.waitUntil(`the tables on ${name}`, async () => (await tablesOn(name))?.length === 2);
   });
 
   test("connections are reset when their previous holder dies", async () => {
@@ -250,7 +220,7 @@ describe("with both settings", () => {
   }, 120_000);
 
   test("connections are reset when the drain time ends", async () => {
-    await setEnv("BERTH_CONNECTION_DRAIN_SECONDS=5");
+    await berth.setSpeakerEnv("BERTH_CONNECTION_DRAIN_SECONDS=5");
     await fixture.moveTo("n1");
     const { open } = await fixture.during(async () => {
       await fixture.moveTo("n2");

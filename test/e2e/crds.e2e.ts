@@ -1,12 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { KubeApi } from "../../lib/kube/api.ts";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { createKubeApi } from "../../lib/kube/client.ts";
 import { loadKubeConfig } from "../../lib/kube/kubeconfig.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
+import { berthNamespace } from "./berth.ts";
 import { type CrdCase, peerCases, poolCases, routeCases, scenarios, virtualIpCases } from "./crds.cases.ts";
+import { useBerth } from "./fixture.ts";
 
 /**
  * The API server must reject an invalid object at once, naming the field, the value and the remedy. The tests send
@@ -16,29 +14,19 @@ const resources: Readonly<Record<string, string>> = { BGPPeer: "bgppeers", IPPoo
 const strictly = { fieldManager: "kubectl-create", fieldValidation: "Strict" };
 
 describe("the API server", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
-  let api: KubeApi;
+  const { lab, berth, onCleanUp } = useBerth();
+  const api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "berth-test/0" });
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "berth-test/0" });
-    await berth.install();
     // The controller would garbage-collect VirtualIPs that have no Service.
-    await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
-    const gone = async () => ((await berth.pods("controller")).length === 0 ? true : undefined);
-    await lab.waitFor("the controllers to be gone", gone, { timeoutMs: 60_000 });
+    await berth.stopControllers(60_000);
   }, 600_000);
 
-  afterAll(async () => {
+  onCleanUp(async () => {
     api.closeConnections();
     await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=2");
     await berth.ready();
-    await shared.release();
-  }, 120_000);
+  });
 
   /** Returns the error message, or undefined if the request was accepted. */
   async function refusalOf(call: Promise<unknown>): Promise<string | undefined> {
@@ -51,9 +39,9 @@ describe("the API server", () => {
   }
 
   async function expectRefusal(call: Promise<unknown>, refusal: readonly string[] | undefined): Promise<void> {
-    const said = await refusalOf(call);
-    if (refusal === undefined) expect(said).toBeUndefined();
-    for (const text of refusal ?? []) expect(said).toContain(text);
+    const message = await refusalOf(call);
+    if (refusal === undefined) expect(message).toBeUndefined();
+    for (const text of refusal ?? []) expect(message).toContain(text);
   }
 
   const pathOf = ({ kind }: CrdCase["object"]): string => `/apis/berth.dev/v1alpha1/${resources[String(kind)]}`;

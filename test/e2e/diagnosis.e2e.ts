@@ -1,46 +1,32 @@
 /** Runs `explain` and `doctor` on faults outside Berth, and as users with few permissions. */
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
 import { CliRunner } from "../cli/program.ts";
-import type { Lab } from "../lab/lab.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { backend } from "./manifests.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "diagnosis";
 /** The commands of the last run with what they printed, for people to read. */
 const transcript = `${sourceDir}../../build/diagnosis-transcript.txt`;
 const ENFORCE = "pod-security.kubernetes.io/enforce";
 
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let program: CliRunner;
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
 
 beforeAll(async () => {
   mkdirSync(dirname(transcript), { recursive: true });
   writeFileSync(transcript, "");
   program = await CliRunner.lay();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
-  await berth.install();
-  await tenant.build();
+  await tenant.deployBackends();
   await berth.apply(manualPool(ns, ["10.99.0.50-10.99.0.59"]));
-  await tenant.expectReachable(await createService("good", 8080));
+  await berth.expectReachable(await createService("good", 8080));
 }, 600_000);
 
-afterAll(async () => {
-  await program.remove();
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+onCleanUp(() => program.remove());
 
 /** Creates a Service for the pod on n2, which listens on port 8080. Returns its address. */
 async function createService(name: string, targetPort: number | string, spec = {}, annotations = {}): Promise<string> {
@@ -73,7 +59,7 @@ test("names source ranges and a wrong targetPort", async () => {
   await berth.holder(await createService("ranges", 8080, { loadBalancerSourceRanges: ["192.0.2.0/24"] }));
   await berth.holder(await createService("wrongport", 81));
   const annotation = { "service.beta.kubernetes.io/load-balancer-source-ranges": "192.0.2.0/24" };
-  await tenant.expectReachable(await createService("legacy", 8080, {}, annotation));
+  await berth.expectReachable(await createService("legacy", 8080, {}, annotation));
   try {
     expect(await run("explain svc ranges")).toContain("→ spec.loadBalancerSourceRanges allows only 192.0.2.0/24");
     expect(await run("explain svc/legacy")).toContain("→ kube-proxy ignores the annotation");
@@ -161,8 +147,7 @@ test("works with the view role in one namespace, and in full with berth-diagnose
 }, 120_000);
 
 test("names the ready endpoints on a dead holder, also after the speakers' reports have ended", async () => {
-  await berth.apply(backend("pair", ["n2", "n3"], ns));
-  await berth.rollout("pair", ns);
+  await tenant.deploy("pair", ["n2", "n3"]);
   const address = await createService("pair", 8080, { selector: { app: "pair" } });
   await berth.holder(address);
   await run("move pair --to n3");
@@ -190,7 +175,6 @@ test("gives the command that lets Pod Security admit the speakers", async () => 
   } finally {
     await enforce("privileged");
     // The DaemonSet controller backs off after failures, but reacts to a change at once.
-    await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
-    await berth.ready();
+    await berth.restartSpeakers();
   }
 }, 240_000);

@@ -1,22 +1,13 @@
 /** SIGTERM must end Berth's programs however early it arrives, or the kubelet kills them without a hand-over. */
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { describe, expect, test } from "@jest/globals";
 import { identify, isAlive, type ProcessId, signal } from "../lab/host/processes.ts";
 import { waitFor } from "../lab/host/run.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
+import { berthNamespace } from "./berth.ts";
+import { useBerth } from "./fixture.ts";
 
-let shared: SharedLab;
-let berth: Berth;
-
-beforeAll(async () => {
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  await berth.install();
-}, 600_000);
-
-afterAll(() => shared.release(), 300_000);
+const { lab, berth } = useBerth();
 
 /** Reads /proc directly, because asking the container runtime takes longer than the program needs to start. */
 function findProgram(podUid: string, program: string): ProcessId | undefined {
@@ -49,7 +40,7 @@ describe.each(["speaker", "controller"] as const)("the %s exits on SIGTERM", (pr
         return found?.pid === killed?.pid ? undefined : found;
       };
       try {
-        await shared.lab.kill({ node: pod.spec.nodeName, pod: name });
+        await lab.kill({ node: pod.spec.nodeName, pod: name });
         const restarted = await waitFor("the restart", findRestarted, { everyMs: 5, timeoutMs: 60_000 });
         await sleep(delayMs);
         expect(signal(restarted, "SIGTERM")).toBe(true);

@@ -1,36 +1,25 @@
 /** Applies the files in examples/ with the lab's subnets and image, and checks what their comments claim. */
 import { readdirSync, readFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, target } from "./berth.ts";
-import { example, examplesDir, namespace, service } from "./manifests.ts";
+import { beforeAll, expect, test } from "@jest/globals";
+import { target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { example, examplesDir, service } from "./manifests.ts";
 
 const SERVICES = ["shop", "shop-admin", "mail", "dns", "hello", "hello-node-port"];
 
-let shared: SharedLab;
-let berth: Berth;
+const { lab, berth, onCleanUp } = useTenant("team-shop");
 
 beforeAll(async () => {
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  await berth.install();
-  await berth.apply(...example("first-pool"), ...example("shop"), namespace("team-shop"));
+  await berth.apply(...example("first-pool"), ...example("shop"));
   for (const name of ["shop", "shop-admin"]) await berth.rollout(name);
 }, 600_000);
 
-afterAll(async () => {
-  const { lab } = shared;
-  await lab.kubectl(["delete", "service", ...SERVICES, "--ignore-not-found"]);
-  await lab.kubectl(["delete", "deployment", ...SERVICES, "--ignore-not-found"]);
-  await berth.deleteNamespace("team-shop");
-  await berth.kubectl("delete", "ippool", "--all");
-  await shared.release();
-}, 240_000);
+onCleanUp(() => lab.kubectl(["delete", "service,deployment", ...SERVICES, "--ignore-not-found"]));
 
 /** Connects a few times, and returns which pods replied and which client address they saw. */
 async function repliesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
   await berth.waitUntilReachable("c1", where, mode);
-  const client = berth.lab.connect("c1", where, { mode });
+  const client = lab.connect("c1", where, { mode });
   await client.untilOk(5);
   return client.finish();
 }
@@ -42,14 +31,14 @@ test("first-service: gets an address of each family", async () => {
 
 test("node-port: is reachable at every node's address and through kubectl port-forward", async () => {
   await berth.apply(...example("node-port"));
-  for (const { ipv4 } of berth.lab.nodes) await berth.waitUntilReachable("c1", target(ipv4, 30080));
-  const forward = berth.lab.spawn("cp", [berth.lab.kubectlPath, "port-forward", "service/hello", ":80"]);
+  for (const { ipv4 } of lab.nodes) await berth.waitUntilReachable("c1", target(ipv4, 30080));
+  const forward = lab.spawn("cp", [lab.kubectlPath, "port-forward", "service/hello", ":80"]);
   try {
     const isOpen = /^Forwarding from 127\.0\.0\.1:(\d+)/;
     await forward.until("a forwarded port", ({ lines }) => lines.some((line) => isOpen.test(line)));
     const port = isOpen.exec(forward.lines.find((line) => isOpen.test(line)) ?? "")?.[1];
-    const answer = await berth.lab.exec("cp", ["curl", "--silent", "--max-time", "5", `http://127.0.0.1:${port}/`]);
-    expect(JSON.parse(answer.stdout)).toMatchObject({ pod: expect.stringMatching(/^hello-/) });
+    const response = await lab.exec("cp", ["curl", "--silent", "--max-time", "5", `http://127.0.0.1:${port}/`]);
+    expect(JSON.parse(response.stdout)).toMatchObject({ pod: expect.stringMatching(/^hello-/) });
   } finally {
     await forward.stop();
   }
@@ -68,7 +57,7 @@ test("client-address: the pod's node holds the address, and the pod sees the cli
   const address = await berth.address("mail");
   const { nodes, seenClients } = await repliesAt(target(address));
   expect(Object.keys(nodes)).toEqual([await berth.holder(address)]);
-  expect(Object.keys(seenClients)).toEqual([berth.lab.host("c1").ipv4]);
+  expect(Object.keys(seenClients)).toEqual([lab.host("c1").ipv4]);
 }, 60_000);
 
 test("udp-server: gets the requested address and is reachable over UDP and TCP", async () => {
@@ -101,9 +90,9 @@ test("preferred-nodes: the preferred node holds the address", async () => {
 }, 60_000);
 
 test("every example file is tested", () => {
-  const stories = ["examples", "ingress", "bgp"].map((name) =>
+  const tests = ["examples", "ingress", "bgp"].map((name) =>
     readFileSync(`${import.meta.dirname}/${name}.e2e.ts`, "utf8"),
   );
   const files = readdirSync(examplesDir).map((file) => file.replace(".yaml", ""));
-  expect(files.filter((name) => !stories.some((story) => story.includes(`example("${name}")`)))).toEqual([]);
+  expect(files.filter((name) => !tests.some((source) => source.includes(`example("${name}")`)))).toEqual([]);
 });

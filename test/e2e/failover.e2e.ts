@@ -1,69 +1,43 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { failuresOf } from "../lab/network/spawned.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
 /**
  * Tests three ways of losing the holder, and a node that must not become one. The time limits are generous;
  * docs/announcing.md has the real timings.
  */
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, beforeEach, describe, expect, test } from "@jest/globals";
+import { failuresOf } from "../lab/network/spawned.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "failover";
-const annotations = { "berth.dev/pool": "failover" };
 const nodes = ["n1", "n2", "n3"] as const;
 
 describe("failover", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant } = useTenant(ns);
   let addresses: readonly string[];
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
     await berth.apply(
-      namespace(ns),
-      pool("failover", ["10.99.0.210/31", "fd99::210/127"], { autoAssign: false }),
-      backend("web", nodes, ns),
-      service("web", { namespace: ns, families: "RequireDualStack", annotations }),
+      manualPool(ns, ["10.99.0.210/31", "fd99::210/127"]),
+      tenant.serviceManifest("web", ns, { families: "RequireDualStack" }),
     );
-    await berth.rollout("web", ns);
-    addresses = await berth.addresses("web", 2, ns);
+    await tenant.deploy("web", nodes);
+    addresses = await tenant.addresses("web", 2);
   }, 600_000);
 
   beforeEach(async () => {
     await lab.heal();
     await berth.ready();
-    for (const address of addresses) {
-      await berth.holder(address);
-      await berth.waitUntilReachable("c1", target(address));
-    }
-  }, 180_000);
-
-  afterAll(async () => {
-    await lab.heal();
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", "failover");
-    await shared.release();
+    await berth.expectReachable(...addresses);
   }, 180_000);
 
   /**
    * Runs endpoints on every other node, so that the test measures the path to the address and not a pod that died with
    * its node.
    */
-  async function backendsBeside(node: string): Promise<void> {
-    await berth.apply(
-      backend(
-        "web",
-        nodes.filter((other) => other !== node),
-        ns,
-      ),
-    );
-    await berth.rollout("web", ns);
+  function backendsBeside(node: string): Promise<void> {
+    const others = nodes.filter((other) => other !== node);
+    return tenant.deploy("web", others);
   }
 
   test("when the holder's cable is pulled, probes detect it and the address moves, and it stays when the node returns", async () => {
@@ -85,7 +59,7 @@ describe("failover", () => {
     // Capture on the node itself, which must not even send a frame.
     const capture = await lab.capture(before, "arp");
     await lab.plugCable(before);
-    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    await sleep(8_000);
     expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
     await capture.stop();
     const stale = capture.views.filter(
@@ -106,11 +80,11 @@ describe("failover", () => {
       return (status?.holder?.epoch ?? 0) > epoch ? status?.holder?.node : undefined;
     };
     await lab.waitFor("a holder record after the kill", recorded, { timeoutMs: 20_000 });
-    const answered = async (): Promise<readonly string[] | undefined> => {
+    const replies = async (): Promise<readonly string[] | undefined> => {
       const macs = await berth.replyingMacs(address, "c2", 1);
       return macs.length > 0 ? macs : undefined;
     };
-    await lab.waitFor("a reply", answered, { timeoutMs: 20_000 });
+    await lab.waitFor("a reply", replies, { timeoutMs: 20_000 });
     expect(Date.now() - killedAt).toBeLessThan(25_000);
     const after = await berth.holder(address);
     expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
@@ -154,38 +128,33 @@ describe("failover", () => {
   async function isolate(node: string): Promise<void> {
     const matches = ["ether type arp", "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }"];
     const both = (match: string) => [
-      { label: "deaf", from: [node], match },
-      { label: "deaf", to: [node], match },
+      { label: "isolated", from: [node], match },
+      { label: "isolated", to: [node], match },
     ];
     await lab.addFaults(matches.flatMap(both));
   }
 
   test("a node whose switch port drops ARP and NDP gets no new address, although it reaches the API server", async () => {
-    const deaf = "n3";
-    const own = { "berth.dev/pool": "deaf" };
+    const isolated = "n3";
     const names = ["one", "two", "three", "four"];
-    await backendsBeside(deaf);
-    await lab.waitFor("n3 to have connectivity", async () =>
-      (await hasConnectivity(deaf)) === true ? true : undefined,
-    );
-    await isolate(deaf);
-    const silent = async (): Promise<true | undefined> => ((await hasConnectivity(deaf)) === false ? true : undefined);
-    await lab.waitFor("n3 to report that it is isolated", silent, { timeoutMs: 30_000 });
+    await backendsBeside(isolated);
+    await lab.waitUntil("n3 to have connectivity", async () => (await hasConnectivity(isolated)) === true);
+    await isolate(isolated);
+    const isIsolated = async () => (await hasConnectivity(isolated)) === false;
+    await lab.waitUntil("n3 to report that it is isolated", isIsolated, { timeoutMs: 30_000 });
     await berth.apply(
       // n3 is the first candidate for two of these four addresses.
-      pool("deaf", ["10.99.0.216/30"], { autoAssign: false }),
-      ...names.map((name) => service(name, { namespace: ns, annotations: own, app: "web" })),
+      manualPool("isolated", ["10.99.0.216/30"]),
+      ...names.map((name) => tenant.serviceManifest(name, "isolated")),
     );
     for (const name of names) {
-      const address = await berth.address(name, ns);
-      expect(await berth.holder(address)).not.toBe(deaf);
+      const address = await tenant.address(name);
+      expect(await berth.holder(address)).not.toBe(isolated);
       await berth.waitUntilReachable("c1", target(address));
     }
     await lab.heal();
-    await lab.waitFor("n3 to regain connectivity", async () =>
-      (await hasConnectivity(deaf)) === true ? true : undefined,
-    );
+    await lab.waitUntil("n3 to regain connectivity", async () => (await hasConnectivity(isolated)) === true);
     await berth.kubectl("-n", ns, "delete", "service", ...names, "--timeout=60s");
-    await berth.kubectl("delete", "ippool", "deaf", "--timeout=30s");
+    await berth.kubectl("delete", "ippool", "isolated", "--timeout=30s");
   }, 180_000);
 });

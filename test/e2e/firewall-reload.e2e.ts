@@ -1,47 +1,34 @@
 /** A firewall reload deletes kube-proxy's rules on the holder. The tests run in order. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { CliRunner } from "../cli/program.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "firewall-reload";
 /** The Service's pod runs on n2. */
 const VICTIM = "n3";
 const CAUSE = /The speaker on n3 is not renewing its Lease.*kube-proxy's rules are probably missing/;
 
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let program: CliRunner;
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
 let address: string;
 
 beforeAll(async () => {
   program = await CliRunner.lay();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
-  await berth.install();
-  await tenant.build();
+  await tenant.deployBackends();
   await berth.apply(manualPool(ns, ["10.99.0.112/32"]), tenant.serviceManifest("web", ns));
   address = await tenant.address("web");
 }, 600_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   await restartProxy();
   await run(`undrain ${VICTIM}`);
   await program.remove();
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+});
 
 /** Runs the plugin on a client. It reaches the API server without kube-proxy. */
 async function run(command: string): Promise<string> {
-  const argv = [process.execPath, program.path, "--kubeconfig", lab.kubeconfigPath, "-n", ns, ...command.split(" ")];
-  const { stdout, stderr } = await lab.exec("c1", argv, { timeoutMs: 60_000 });
+  const { stdout, stderr } = await berth.cli("c1", ["-n", ns, ...command.split(" ")], program.path);
   return `${stdout}${stderr}`;
 }
 
@@ -49,7 +36,7 @@ async function moveToVictim(): Promise<void> {
   await berth.holder(address);
   await run(`move ${address} --to ${VICTIM}`);
   await berth.holder(address, (node) => node === VICTIM);
-  await tenant.expectReachable(address);
+  await berth.expectReachable(address);
 }
 
 async function restartProxy(): Promise<void> {
@@ -58,8 +45,8 @@ async function restartProxy(): Promise<void> {
 }
 
 async function untilStatus(what: string, accept: (output: string) => boolean): Promise<void> {
-  const probe = async () => accept(await run("status")) || undefined;
-  await lab.waitFor(`status to ${what}`, probe, { timeoutMs: 60_000, everyMs: 1_000 });
+  const probe = async () => accept(await run("status"));
+  await lab.waitUntil(`status to ${what}`, probe, { timeoutMs: 60_000, everyMs: 1_000 });
 }
 
 test("while no other node is healthy, the address stays and every command names the likely cause", async () => {
@@ -93,7 +80,7 @@ test("the address moves after 20 to 45 s, and only the new holder replies", asyn
   // The holder's last renewal may precede the flush by one interval.
   expect(performance.now() - flushedMs).toBeGreaterThan(20_000 - 3_600);
   expect((await berth.vip(address)).status?.holder?.reason).toBe("holder-speaker-cut-off");
-  await tenant.expectReachable(address);
+  await berth.expectReachable(address);
   expect(await berth.replyingMacs(address, "c1", 8)).toEqual([lab.node(successor).mac]);
 }, 120_000);
 

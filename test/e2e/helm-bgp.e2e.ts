@@ -1,47 +1,38 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { chartPath } from "../lab/addons/helm.ts";
-import { Router } from "../lab/addons/routers.ts";
-import { berthNamespace } from "./berth.ts";
-import { ALL_NODES, documented, ROUTER_HOSTS } from "./bgp-network.ts";
-import { HelmRelease } from "./helm-release.ts";
-
 /** Goes from an empty cluster to routes in FRR with one Helm command, then edits the BGP values. */
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { chartPath } from "../lab/addons/helm.ts";
+import type { Router } from "../lab/addons/routers.ts";
+import { berthNamespace } from "./berth.ts";
+import { ALL_NODES, ROUTER_HOSTS, startRouter } from "./bgp-network.ts";
+import { useHelmRelease } from "./helm-release.ts";
+import { bgpPeer } from "./manifests.ts";
 
 const ADDRESS = "10.50.0.1";
 const POOL = `--set=pools[0].name=routed,pools[0].addresses=${ADDRESS}`;
 const PEER = "--set=bgp.peers[0].name=router,bgp.peers[0].asn=64500";
 
 describe("the chart with BGP", () => {
-  let release: HelmRelease;
+  const { lab, berth, release, onCleanUp } = useHelmRelease("helm-bgp", 4);
   let router: Router;
 
   const args = (verb: string, ...values: readonly string[]) => [verb, "berth", chartPath, ...values];
   const upgrade = (...values: readonly string[]) => release.run(...args("upgrade", ...values));
-  const field = (object: string, path: string) => release.berth.kubectl("get", object, "-o", `jsonpath={${path}}`);
+  const field = (object: string, path: string) => berth.kubectl("get", object, "-o", `jsonpath={${path}}`);
   const peerNames = () => field("bgpp", ".items[*].metadata.name");
 
   beforeAll(async () => {
-    release = await HelmRelease.prepare("helm-bgp", 4);
-    const { lab } = release.berth;
-    const { name, namespace } = lab.host(ROUTER_HOSTS.frr);
-    const spawn = (argv: readonly string[]) => lab.spawn(name, argv);
-    router = await Router.start({ kind: "frr", namespace, config: documented("frr"), spawn });
+    router = await startRouter(lab, "frr");
   }, 1_500_000);
 
-  afterAll(async () => {
-    await router.stop();
-    await release.finish();
-  }, 300_000);
+  onCleanUp(() => router.stop());
 
   test("one command with a pool and a peer gives the router a route through every node", async () => {
-    const { lab } = release.berth;
     const notes = await release.run(...args("install", POOL, PEER, "--set=pools[0].bgp={},bgp.passwordSecrets={md5}"));
     expect(notes).toContain("The chart manages these BGPPeers: router.");
     const hasRoutes = async () => {
       expect((await router.routes())[ADDRESS]).toEqual(ALL_NODES.map((name) => lab.node(name).ipv4));
-      return true;
     };
-    await lab.waitFor("the routes", hasRoutes, { timeoutMs: 90_000 });
+    await lab.eventually("the routes", hasRoutes, { timeoutMs: 90_000 });
     const asSpeaker = ["-n", berthNamespace, `--as=system:serviceaccount:${berthNamespace}:berth-speaker`];
     const mayWatch = async (name: string) =>
       (await lab.kubectl(["auth", "can-i", "watch", `secret/${name}`, ...asSpeaker])).stdout.trim();
@@ -67,8 +58,8 @@ describe("the chart with BGP", () => {
   }, 200_000);
 
   test("deletes only its own peers, and nothing if a list is unset", async () => {
-    const spec = { asn: 64501, addresses: [release.berth.lab.host(ROUTER_HOSTS.bird).ipv4] };
-    await release.berth.apply({ apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name: "mine" }, spec });
+    const spec = { asn: 64501, addresses: [lab.host(ROUTER_HOSTS.bird).ipv4] };
+    await berth.apply(bgpPeer("mine", spec));
     await upgrade(POOL);
     expect(await peerNames()).toBe("mine router");
     await upgrade("--set-json=bgp.peers=[]");

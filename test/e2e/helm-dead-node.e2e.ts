@@ -1,40 +1,31 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+/** Edits the chart's pools while one node is off, so that the speakers' DaemonSet never becomes ready. */
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { chartPath } from "../lab/addons/helm.ts";
 import { berthNamespace } from "./berth.ts";
-import { HelmRelease } from "./helm-release.ts";
-
-/** Edits the chart's pools while one node is off, so that the speakers' DaemonSet never becomes ready. */
+import { useHelmRelease } from "./helm-release.ts";
 
 const DEAD_NODE = "n3";
 const WAIT = ["--wait", "--timeout=20s"];
 
 describe("the chart, while a node is off", () => {
-  let release: HelmRelease;
+  const { lab, berth, release } = useHelmRelease("helm-dead-node", 4);
 
   // Keeps the controller off the dead node, from which Kubernetes would evict it only after five minutes.
   const args = (verb: string, address: string, ...more: readonly string[]) => [
     ...[verb, "berth", chartPath, `--set=pools[0].name=default,pools[0].addresses=${address}`],
     ...['--set-json=controller={"replicas":1,"nodeSelector":{"kubernetes.io/hostname":"n1"}}', ...more],
   ];
-  const poolAddress = () => release.berth.kubectl("get", "ipp/default", "-o", "jsonpath={.spec.addresses[0]}");
+  const poolAddress = () => berth.kubectl("get", "ipp/default", "-o", "jsonpath={.spec.addresses[0]}");
   const timedOut = { code: 1, stderr: expect.stringContaining("berth-speaker") };
 
   beforeAll(async () => {
-    release = await HelmRelease.prepare("helm-dead-node", 4);
-    const { berth } = release;
     await release.run(...args("install", "10.99.0.232", "--wait"));
-    await berth.lab.pullCable(DEAD_NODE);
+    await lab.pullCable(DEAD_NODE);
     const speakersReady = "--for=jsonpath={.status.numberReady}=2";
     const isNoticed = async () =>
-      (await berth.lab.kubectl(["-n", berthNamespace, "wait", "ds/berth-speaker", speakersReady, "--timeout=5s"]))
-        .code === 0 || undefined;
-    await berth.lab.waitFor("Kubernetes to notice the dead node", isNoticed, { timeoutMs: 120_000 });
+      (await lab.kubectl(["-n", berthNamespace, "wait", "ds/berth-speaker", speakersReady, "--timeout=5s"])).code === 0;
+    await lab.waitUntil("Kubernetes to notice the dead node", isNoticed, { timeoutMs: 120_000 });
   }, 1_500_000);
-
-  afterAll(async () => {
-    await release.berth.lab.plugCable(DEAD_NODE);
-    await release.finish();
-  }, 300_000);
 
   test("an upgrade without --wait, as in the Flux example, succeeds", async () => {
     await release.run(...args("upgrade", "10.99.0.233"));

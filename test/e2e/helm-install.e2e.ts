@@ -1,13 +1,12 @@
+/** Goes from an empty cluster to a working address with the README's Helm command. */
 import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "@jest/globals";
+import { afterEach, describe, expect, test } from "@jest/globals";
 import { root } from "../../scripts/image/names.ts";
 import { chartPath } from "../lab/addons/helm.ts";
 import { berthNamespace } from "./berth.ts";
-import { HelmRelease } from "./helm-release.ts";
-
-/** Goes from an empty cluster to a working address with the README's Helm command. */
+import { useHelmRelease } from "./helm-release.ts";
 
 const RANGE = "192.168.1.200-192.168.1.220";
 const POOLS = `pools[0].name=default,pools[0].addresses[0]=${RANGE}`;
@@ -39,22 +38,17 @@ test("the README has the command that these tests run", async () => {
 });
 
 describe.each([3, 4] as const)("Helm %d", (major) => {
-  let release: HelmRelease;
+  const { lab, berth, release } = useHelmRelease(`helm-${major}`, major);
 
-  beforeAll(async () => {
-    release = await HelmRelease.prepare(`helm-${major}`, major);
-  }, 1_500_000);
   afterEach(() => release.remove(), 200_000);
-  afterAll(() => release.finish(), 300_000);
 
   test("one command gives a pending Service a working address", async () => {
     expect(await release.run(...installArgs)).toContain("The chart manages these IPPools: default.");
     expect(await release.reachableAddress()).toBe("10.99.0.232");
-    expect(await release.berth.kubectl("-n", berthNamespace, "get", "jobs", "-o", "name")).toBe("");
+    expect(await berth.kubectl("-n", berthNamespace, "get", "jobs", "-o", "name")).toBe("");
   }, 300_000);
 
   test("installs into another namespace that was made beforehand, and leaves it on uninstall", async () => {
-    const { berth } = release;
     const name = `lb-${major}`;
     await berth.kubectl("create", "namespace", name);
     const args = installArgs.map((arg) => (arg === berthNamespace ? name : arg));
@@ -71,7 +65,6 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
 
   /** Runs `install` while the API server enforces the baseline Pod Security level by default. */
   async function withBaselineByDefault(install: () => Promise<void>): Promise<void> {
-    const { lab } = release.berth;
     await using folder = await mkdtempDisposable(join(tmpdir(), "berth-admission-"));
     const config = join(folder.path, "admission.json");
     await writeFile(config, JSON.stringify(BASELINE_BY_DEFAULT));
@@ -86,9 +79,8 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
 
   /** Checks that Pod Security blocks the speakers, and that the command in Helm's output unblocks them. */
   async function followNotes(notes: string): Promise<void> {
-    const { berth } = release;
     const refusals = async () => (await berth.events("berth-speaker", "FailedCreate", berthNamespace)).at(0);
-    expect((await berth.lab.waitFor("a speaker to be refused", refusals, { timeoutMs: 60_000 })).message).toContain(
+    expect((await lab.waitFor("a speaker to be refused", refusals, { timeoutMs: 60_000 })).message).toContain(
       "baseline",
     );
     const [, command = ""] = /^ {2}kubectl (label namespace .*)$/m.exec(notes) ?? [];
@@ -106,7 +98,7 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
         await release.remove();
 
         // The chart does not change the labels of a namespace that it did not create.
-        await release.berth.kubectl("create", "namespace", berthNamespace);
+        await berth.kubectl("create", "namespace", berthNamespace);
         await followNotes(await release.run(...installArgs));
         await release.reachableAddress();
       }),

@@ -1,38 +1,46 @@
 /** A Helm release of Berth in the lab, with a backend and a Service to test it with. */
-import { expect } from "@jest/globals";
-import { archivePath } from "../../scripts/image/names.ts";
+import { beforeAll, expect } from "@jest/globals";
 import { type Helm, prepareHelm } from "../lab/addons/helm.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { backend, namespace, service } from "./manifests.ts";
+import type { Output } from "../lab/host/run.ts";
+import { type Berth, berthNamespace, target } from "./berth.ts";
+import { type TenantFixture, useTenantWithoutBerth } from "./fixture.ts";
+import type { Tenant } from "./tenant.ts";
 
 /** Everything that an upgrade or a rollback must not recreate. */
 const LASTING_KINDS =
   "clusterrole,clusterrolebinding,flowschema,prioritylevelconfiguration,serviceaccount,role,rolebinding,deployment,daemonset";
 
-export class HelmRelease {
-  readonly berth: Berth;
-  /** The namespace of the "web" pods and Service. */
-  readonly ns: string;
-  readonly helm: Helm;
-  readonly #shared: SharedLab;
+/** The tests start in a cluster without Berth, whose nodes have the image, and in which the "web" Service is pending. */
+export function useHelmRelease(ns: string, major: 3 | 4): TenantFixture & { readonly release: HelmRelease } {
+  const fixture = useTenantWithoutBerth(ns);
+  const { berth, tenant, onCleanUp } = fixture;
+  const release = new HelmRelease(tenant, major);
+  beforeAll(async () => {
+    // A run that was killed may have left a release behind.
+    await release.remove();
+    await berth.apply(tenant.serviceManifest("web"));
+    await tenant.deploy("web", ["n2", "n3"]);
+  }, 1_500_000);
+  onCleanUp(() => release.remove());
+  return { ...fixture, release };
+}
 
-  private constructor(shared: SharedLab, ns: string, helm: Helm) {
-    this.#shared = shared;
-    this.berth = new Berth(shared.lab);
-    this.ns = ns;
-    this.helm = helm;
+class HelmRelease {
+  readonly #berth: Berth;
+  readonly #ns: string;
+  readonly #major: 3 | 4;
+  #helm: Helm | undefined;
+
+  constructor({ berth, ns }: Tenant, major: 3 | 4) {
+    this.#berth = berth;
+    this.#ns = ns;
+    this.#major = major;
   }
 
-  /** Returns a cluster without Berth, whose nodes have the image, and in which the "web" Service is pending. */
-  static async prepare(ns: string, major: 3 | 4): Promise<HelmRelease> {
-    const shared = await withLab();
-    const release = new HelmRelease(shared, ns, await prepareHelm(shared.lab.kubeconfigPath, { major }));
-    await release.remove();
-    await shared.lab.loadImage(archivePath);
-    await release.berth.apply(namespace(ns), backend("web", ["n2", "n3"], ns), service("web", { namespace: ns }));
-    await release.berth.rollout("web", ns);
-    return release;
+  /** Runs Helm, which may fail. The first call may have to build it. */
+  async helm(...args: readonly string[]): Promise<Output> {
+    this.#helm ??= await prepareHelm(this.#berth.lab.kubeconfigPath, { major: this.#major });
+    return this.#helm(...args);
   }
 
   /** Runs Helm, which must succeed, and returns its output. With BERTH_TRANSCRIPT set, also prints the command. */
@@ -45,9 +53,9 @@ export class HelmRelease {
 
   /** Waits until the Service responds to a client outside the cluster, and returns its address. */
   async reachableAddress(): Promise<string> {
-    const address = await this.berth.address("web", this.ns, 90_000);
-    await this.berth.holder(address, undefined, 90_000);
-    await this.berth.waitUntilReachable("c1", target(address));
+    const address = await this.#berth.address("web", this.#ns, 90_000);
+    await this.#berth.holder(address, undefined, 90_000);
+    await this.#berth.waitUntilReachable("c1", target(address));
     return address;
   }
 
@@ -56,9 +64,9 @@ export class HelmRelease {
     const output = ["-o", 'jsonpath={range .items[*]}{.kind}/{.metadata.name} {.metadata.uid}{"\\n"}{end}'];
     const labelled = ["-n", berthNamespace, "-l", "app.kubernetes.io/component in (controller,speaker)"];
     const lists = await Promise.all([
-      this.berth.kubectl("get", LASTING_KINDS, ...labelled, ...output),
-      this.berth.kubectl("get", "crd,ippools,virtualips", ...output),
-      this.berth.kubectl("get", "namespace", `--field-selector=metadata.name=${berthNamespace}`, ...output),
+      this.#berth.kubectl("get", LASTING_KINDS, ...labelled, ...output),
+      this.#berth.kubectl("get", "crd,ippools,virtualips", ...output),
+      this.#berth.kubectl("get", "namespace", `--field-selector=metadata.name=${berthNamespace}`, ...output),
     ]);
     return Object.fromEntries(
       lists.flatMap((list) =>
@@ -75,17 +83,8 @@ export class HelmRelease {
     const listed = await this.helm("list", "--all-namespaces", "--output=json");
     for (const { name, namespace } of JSON.parse(listed.stdout) as { name: string; namespace: string }[])
       if (name === "berth") await this.run("uninstall", name, "-n", namespace, "--wait");
-    // After a restart of the API server, deleting the namespace can take over 90 s.
-    await this.berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=180s");
+    await this.#berth.uninstall();
     const patch = ["--subresource=status", "--type=merge", "-p", '{"status":{"loadBalancer":null,"conditions":null}}'];
-    await this.berth.lab.kubectl(["-n", this.ns, "patch", "service", "web", ...patch]);
-  }
-
-  /** Leaves the lab as other tests expect it, with Berth installed from the plain manifest. */
-  async finish(): Promise<void> {
-    await this.remove();
-    await this.berth.kubectl("delete", "namespace", this.ns);
-    await this.berth.install();
-    await this.#shared.release();
+    await this.#berth.lab.kubectl(["-n", this.#ns, "patch", "service", "web", ...patch]);
   }
 }

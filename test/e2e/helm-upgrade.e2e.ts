@@ -1,14 +1,13 @@
+/** Upgrades a release of the first chart under traffic, edits its pools and rolls it back. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { chartPath } from "../lab/addons/helm.ts";
 import { RELEASED_COMMITS, releasedBerth, releasedChart } from "../lab/toolchain/released.ts";
-import { HelmRelease } from "./helm-release.ts";
-import { pool } from "./manifests.ts";
+import { useHelmRelease } from "./helm-release.ts";
+import { manualPool, pool } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
-
-/** Upgrades a release of the first chart under traffic, edits its pools and rolls it back. */
 
 const [, FIRST_CHART] = RELEASED_COMMITS;
 const RANGE = "10.99.0.236-10.99.0.239";
@@ -20,34 +19,30 @@ describe.each([
   { major: 4, namespace: "berth-system", flags: ["--create-namespace"] },
 ] as const)(`a release of ${FIRST_CHART}, stored in $namespace by Helm $major`, ({ major, namespace, flags }) => {
   const folder = mkdtempSync(join(tmpdir(), "berth-chart-"));
-  let release: HelmRelease;
+  const { lab, berth, tenant, release, onCleanUp } = useHelmRelease(`upgrade-${major}`, major);
   let address: string;
   let uids: Readonly<Record<string, string>>;
 
   const helm = (...args: readonly string[]) => release.run(...args, "-n", namespace);
   const upgrade = (...args: readonly string[]) => helm("upgrade", "berth", chartPath, ...args);
   const during = (name: string, change: () => Promise<void>) =>
-    expectNoDisruption({ berth: release.berth, ns: release.ns, annotations: {}, addresses: [address] }, name, change);
+    expectNoDisruption({ berth, ns: tenant.ns, annotations: {}, addresses: [address] }, name, change);
   const pools = async (): Promise<readonly string[]> => {
     const columns = 'jsonpath={range .items[*]}{.metadata.name} {.spec.addresses[*]}{"\\n"}{end}';
-    return (await release.berth.kubectl("get", "ippools", "-o", columns)).trim().split("\n");
+    return (await berth.kubectl("get", "ippools", "-o", columns)).trim().split("\n");
   };
 
   beforeAll(async () => {
     const { archivePath } = await releasedBerth(FIRST_CHART);
-    release = await HelmRelease.prepare(`upgrade-${major}`, major);
-    await release.berth.lab.loadImage(archivePath);
+    await lab.loadImage(archivePath);
     const chart = await releasedChart(FIRST_CHART, folder);
     await helm("install", "berth", chart, ...flags, `--set=image.tag=${FIRST_CHART}`, "--wait");
-    await release.berth.apply(pool("default", [RANGE]), pool("by-hand", ["10.99.0.240"], { autoAssign: false }));
+    await berth.apply(pool("default", [RANGE]), manualPool("by-hand", ["10.99.0.240"]));
     address = await release.reachableAddress();
     uids = await release.uids();
   }, 1_500_000);
 
-  afterAll(async () => {
-    await release.finish();
-    rmSync(folder, { recursive: true });
-  }, 300_000);
+  onCleanUp(() => rmSync(folder, { recursive: true }));
 
   test("upgrades in place, and the chart adopts the pool that its values name", async () => {
     await during("upgraded", async () => {
@@ -58,7 +53,7 @@ describe.each([
         setPools({ name: "default", addresses: [RANGE] }),
         "--wait",
       );
-      await release.berth.ready();
+      await berth.ready();
     });
     expect(Object.keys(uids)).toEqual(
       expect.arrayContaining(["Namespace/berth-system", "IPPool/default", "DaemonSet/berth-speaker"]),
@@ -106,7 +101,7 @@ describe.each([
   test("rolls back to the first chart without disruption", async () => {
     await during("back", async () => {
       await helm("rollback", "berth", "1", "--wait");
-      await release.berth.ready();
+      await berth.ready();
     });
     expect(await release.uids()).toEqual(uids);
   }, 400_000);

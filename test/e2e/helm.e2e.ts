@@ -1,20 +1,18 @@
-import { copyFile, mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { archivePath, root } from "../../scripts/image/names.ts";
-import { chartPath, type Helm, prepareHelm } from "../lab/addons/helm.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-import { expectNoDisruption } from "./undisturbed.ts";
-
 /**
  * Installs, upgrades and uninstalls the Helm chart without `-n` and without `pools`, so that the release is stored in
  * the default namespace and owns berth-system. helm-install.e2e.ts and helm-upgrade.e2e.ts cover the other forms.
  */
+import { copyFile, mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { root } from "../../scripts/image/names.ts";
+import { chartPath, type Helm, prepareHelm } from "../lab/addons/helm.ts";
+import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
+import { berthNamespace, manifestPath } from "./berth.ts";
+import { useTenantWithoutBerth } from "./fixture.ts";
+import { manualPool, service } from "./manifests.ts";
+import { expectNoDisruption } from "./undisturbed.ts";
 
 const [BEFORE_THE_CHART] = RELEASED_COMMITS;
 const ns = "helm";
@@ -22,12 +20,10 @@ const annotations = { "berth.dev/pool": ns };
 const CRDS = ["bgppeers", "ippools", "virtualips"].map(
   (name) => `customresourcedefinition.apiextensions.k8s.io/${name}.berth.dev`,
 );
-const POOL = pool(ns, ["10.99.0.224/30", "fd99::224/126"], { autoAssign: false });
+const POOL = manualPool(ns, ["10.99.0.224/30", "fd99::224/126"]);
 
 describe("the chart", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenantWithoutBerth(ns);
   let helm: Helm;
   let readme: string;
   let released: Release;
@@ -42,7 +38,7 @@ describe("the chart", () => {
   }
 
   const during = async (name: string, change: () => Promise<unknown>): Promise<void> => {
-    const addresses = await berth.addresses("web", 2, ns);
+    const addresses = await tenant.addresses("web", 2);
     await expectNoDisruption({ berth, ns, annotations, addresses }, name, async () => void (await change()));
   };
 
@@ -52,25 +48,14 @@ describe("the chart", () => {
   beforeAll(async () => {
     readme = await readFile(join(root, "charts/berth/README.md"), "utf8");
     released = await releasedBerth(BEFORE_THE_CHART);
-    shared = await withLab();
-    lab = shared.lab;
     helm = await prepareHelm(lab.kubeconfigPath);
-    berth = new Berth(lab);
-    // Remove what an earlier test left installed.
-    await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
-    await lab.loadImage(archivePath);
-    await berth.apply(namespace(ns), backend("web", ["n2", "n3"], ns));
-    await berth.rollout("web", ns);
+    await tenant.deploy("web", ["n2", "n3"]);
   }, 1_500_000);
 
-  afterAll(async () => {
+  onCleanUp(async () => {
     for (const name of ["default", berthNamespace])
       await helm("uninstall", "berth", "-n", name, "--wait", "--ignore-not-found");
-    await berth.install();
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", ns, "--ignore-not-found");
-    await shared.release();
-  }, 300_000);
+  });
 
   test("installs with one command, and a Service gets addresses once a pool exists", async () => {
     expect(await documented("helm install berth charts/berth")).toContain("kind: IPPool");
@@ -80,10 +65,7 @@ describe("the chart", () => {
     // The API server has added or changed nothing, so Argo CD would report everything as in sync.
     expect(await lab.kubectl(["diff", "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
     await berth.apply(POOL, service("web", { namespace: ns, annotations, families: "RequireDualStack" }));
-    for (const address of await berth.addresses("web", 2, ns)) {
-      await berth.holder(address);
-      await berth.waitUntilReachable("c1", target(address));
-    }
+    await berth.expectReachable(...(await tenant.addresses("web", 2)));
   }, 300_000);
 
   test("Kustomize produces the same objects from the plain manifest, and sets the image of both programs", async () => {
@@ -105,16 +87,13 @@ describe("the chart", () => {
   }, 600_000);
 
   test("pools survive an uninstall on request, and the Service gets its addresses back", async () => {
-    const before = await berth.addresses("web", 2, ns);
+    const before = await tenant.addresses("web", 2);
     await documented("helm upgrade berth charts/berth --reset-then-reuse-values --set crds.keep=true");
     await documented("helm uninstall berth --wait");
     expect((await installed()).trim().split("\n").sort()).toEqual(CRDS);
     await documented("helm install berth charts/berth", "--wait");
-    for (const address of before) {
-      await berth.holder(address);
-      await berth.waitUntilReachable("c1", target(address));
-    }
-    expect(await berth.addresses("web", 2, ns)).toEqual(before);
+    await berth.expectReachable(...before);
+    expect(await tenant.addresses("web", 2)).toEqual(before);
   }, 400_000);
 
   test("an uninstall leaves nothing", async () => {
@@ -128,10 +107,7 @@ describe("the chart", () => {
     await lab.apply(released.manifestPath);
     await berth.ready();
     await berth.apply(POOL);
-    for (const address of await berth.addresses("web", 2, ns)) {
-      await berth.holder(address);
-      await berth.waitUntilReachable("c1", target(address));
-    }
+    await berth.expectReachable(...(await tenant.addresses("web", 2)));
     const move = "helm install berth charts/berth --take-ownership --server-side=false";
     await during("moved", () => documented(move, "-n", berthNamespace, "--set=controller.replicas=1", "--wait"));
     // kubectl is still the field manager of the fields that the migration did not touch.

@@ -5,18 +5,16 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { prepareTraefik, type Traefik } from "../lab/addons/traefik.ts";
 import { runOrThrow } from "../lab/host/run.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth } from "./berth.ts";
+import { useBerth } from "./fixture.ts";
 import { example, examplesDir } from "./manifests.ts";
 
 const HOST = "shop.example.com";
 const SITES = ["shop", "shop-admin"];
 
-let shared: SharedLab;
-let berth: Berth;
+const { lab, berth, onCleanUp } = useBerth();
 let traefik: Traefik;
 let directory: string;
 let certificate: string;
@@ -35,10 +33,7 @@ async function createCertificate(): Promise<void> {
 
 beforeAll(async () => {
   traefik = await prepareTraefik();
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  await shared.lab.loadImage(traefik.image);
-  await berth.install();
+  await lab.loadImage(traefik.image);
   await berth.apply(...example("first-pool"));
   await berth.kubectl("apply", "--server-side", "-f", traefik.gatewayCrds);
   await berth.kubectl("wait", "--for=condition=Established", "-f", traefik.gatewayCrds, "--timeout=60s");
@@ -51,20 +46,15 @@ beforeAll(async () => {
   await berth.holder(address);
 }, 3_600_000);
 
-afterAll(async () => {
-  const files = [`${examplesDir}/ingress.yaml`, `${examplesDir}/gateway.yaml`, traefik.manifest].flatMap((file) => [
-    "-f",
-    file,
-  ]);
+onCleanUp(async () => {
+  const manifests = [`${examplesDir}/ingress.yaml`, `${examplesDir}/gateway.yaml`, traefik.manifest];
   await berth.deleteNamespace("traefik");
   await berth.kubectl("delete", "secret", "shop-tls", "--ignore-not-found");
   await berth.kubectl("delete", "service,deployment", ...SITES, "--ignore-not-found");
-  await berth.kubectl("delete", ...files, "--ignore-not-found", "--wait=false");
+  await berth.kubectl("delete", ...manifests.flatMap((file) => ["-f", file]), "--ignore-not-found", "--wait=false");
   await berth.kubectl("delete", "-f", traefik.gatewayCrds, "--wait=false");
-  await berth.kubectl("delete", "ippool", "--all");
   await rm(directory, { recursive: true, force: true });
-  await shared.release();
-}, 240_000);
+});
 
 /**
  * Requests the URL by host name, verifying the certificate. Returns the pod that replied and the client address that
@@ -73,15 +63,15 @@ afterAll(async () => {
 async function get(url: string): Promise<{ readonly pod: string; readonly forwarded: string } | undefined> {
   const names = [80, 443].flatMap((port) => ["--resolve", `${HOST}:${port}:${address}`]);
   const curl = ["curl", "--silent", "--fail", "--max-time", "5", "--cacert", certificate, ...names, url];
-  const { code, stdout } = await shared.lab.exec("c1", curl);
+  const { code, stdout } = await lab.exec("c1", curl);
   return code === 0 ? JSON.parse(stdout) : undefined;
 }
 
 /** Checks that each path leads to its Service over HTTP and HTTPS, and that the pods learn the client's address. */
 async function expectSites(): Promise<void> {
-  const forwarded = shared.lab.host("c1").ipv4;
+  const forwarded = lab.host("c1").ipv4;
   for (const site of [`https://${HOST}`, `http://${HOST}`]) {
-    await shared.lab.waitFor(`a response from ${site}`, () => get(`${site}/admin`), { timeoutMs: 30_000 });
+    await lab.waitFor(`a response from ${site}`, () => get(`${site}/admin`), { timeoutMs: 30_000 });
     expect(await get(`${site}/`)).toMatchObject({ pod: expect.stringMatching(/^shop-(?!admin)/), forwarded });
     expect(await get(`${site}/admin/users`)).toMatchObject({ pod: expect.stringMatching(/^shop-admin-/), forwarded });
   }
@@ -101,8 +91,8 @@ test("Ingress routes two paths of a host name through Traefik's address, with an
 
 test("Gateway API routes the same paths through the same address", async () => {
   await berth.kubectl("delete", "-f", `${examplesDir}/ingress.yaml`, "--ignore-not-found");
-  const isGone = async () => ((await get(`http://${HOST}/`)) === undefined ? true : undefined);
-  await berth.lab.waitFor("Traefik to stop routing the Ingress", isGone, { timeoutMs: 30_000 });
+  const isGone = async () => (await get(`http://${HOST}/`)) === undefined;
+  await lab.waitUntil("Traefik to stop routing the Ingress", isGone, { timeoutMs: 30_000 });
   await berth.apply(...example("gateway"));
   await expectSites();
   await published("gateway", ".status.addresses[0].value");

@@ -1,14 +1,13 @@
+/** Tests `interfaces` (docs/announcing.md) with nodes that have two interfaces and a client on both segments. */
 import { readFileSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import type { Link } from "../../cli/explain/chain.ts";
-import type { Lab } from "../lab/lab.ts";
 import { secondDevice, secondInterfaceOf } from "../lab/network/second-segment.ts";
 import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
-/** Tests `interfaces` (docs/announcing.md) with nodes that have two interfaces and a client on both segments. */
+import { target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, manualPool, pool } from "./manifests.ts";
 
 const ns = "interfaces";
 const FIRST = "eth0";
@@ -32,63 +31,45 @@ function policyRoutingScript({ family, subnet, address }: (typeof FAMILIES)[numb
 }
 
 describe("nodes with two interfaces", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenant(ns);
   let addresses: readonly string[];
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
     // Added while Berth is running, like a cable plugged into a new NIC.
     await lab.addSecondSegment();
     await berth.apply(
-      namespace(ns),
       // The addresses are in no node's subnet, so only the pool decides the interface.
       pool(ns, ["10.97.0.10/32", "fd97::10/128"], { autoAssign: false, l2: { interfaces: [FIRST] } }),
-      pool("by-subnet", ["10.98.0.200/32", "fd98::200/128"], { autoAssign: false }),
+      manualPool("by-subnet", ["10.98.0.200/32", "fd98::200/128"]),
       backend("web", ["n2", "n3"], ns),
-      ...[ns, "by-subnet"].map((name) =>
-        service(name, {
-          namespace: ns,
-          families: "RequireDualStack",
-          annotations: { "berth.dev/pool": name },
-          app: "web",
-        }),
-      ),
+      ...[ns, "by-subnet"].map((name) => tenant.serviceManifest(name, name, { families: "RequireDualStack" })),
     );
     await berth.rollout("web", ns);
-    addresses = await berth.addresses(ns, 2, ns);
+    addresses = await tenant.addresses(ns, 2);
   }, 600_000);
 
-  afterAll(async () => {
-    await lab.heal();
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", ns, "by-subnet");
+  onCleanUp(async () => {
     for (const address of addresses) await lab.exec("c1", ["ip", "route", "delete", address]);
     await lab.removeSecondSegment();
-    await shared.release();
-  }, 240_000);
+  });
 
   async function edit(l2: object): Promise<void> {
-    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2 } }));
+    await berth.patchSpec(`ippool/${ns}`, { l2 });
   }
 
   /** Runs the command that the Unreachable condition suggests on that node, and waits until the condition clears. */
   async function applySuggestedFix(address: string, node: string): Promise<void> {
-    const told = (status: string) => async (): Promise<string | undefined> => {
+    const unreachable = (status: string) => async (): Promise<string | undefined> => {
       const conditions = (await berth.vip(address)).status?.conditions ?? [];
       return conditions.find((one) => one.type === "Unreachable" && one.status === status)?.message;
     };
-    const message = await lab.waitFor(`${address} to report why it is unreachable`, told("True"), {
+    const message = await lab.waitFor(`${address} to report why it is unreachable`, unreachable("True"), {
       timeoutMs: 30_000,
     });
     expect(message).toContain(`the kernel on node ${node}`);
     const [command = ""] = /sysctl -w [^,]+/.exec(message) ?? [];
     await lab.exec(node, command.split(" "));
-    await lab.waitFor(`${address} to be reachable again`, told("False"), { timeoutMs: 30_000 });
+    await lab.waitFor(`${address} to be reachable again`, unreachable("False"), { timeoutMs: 30_000 });
   }
 
   function macOf(node: string, device: string): string {
@@ -107,16 +88,16 @@ describe("nodes with two interfaces", () => {
     return found;
   }
 
-  async function answeredOn(address: string, node: string, devices: readonly string[]): Promise<void> {
-    const answers = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 2, device)));
-    expect(answers).toEqual(DEVICES.map((device) => (devices.includes(device) ? [macOf(node, device)] : [])));
+  async function expectRepliesOn(address: string, node: string, devices: readonly string[]): Promise<void> {
+    const replies = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 2, device)));
+    expect(replies).toEqual(DEVICES.map((device) => (devices.includes(device) ? [macOf(node, device)] : [])));
   }
 
   /**
    * Checks that exactly these devices reply, each with its own MAC, and that the client reaches the Service over each.
    */
   async function reachedOver(address: string, node: string, devices: readonly string[]): Promise<void> {
-    await answeredOn(address, node, devices);
+    await expectRepliesOn(address, node, devices);
     for (const device of devices) {
       await lab.exec("c1", ["ip", "route", "replace", address, "dev", device]);
       await berth.waitUntilReachable("c1", target(address));
@@ -132,8 +113,8 @@ describe("nodes with two interfaces", () => {
   });
 
   test("uses the interface whose subnet contains the address if the pool names none", async () => {
-    for (const address of await berth.addresses("by-subnet", 2, ns)) {
-      await answeredOn(address, await recorded(address, secondDevice), [secondDevice]);
+    for (const address of await tenant.addresses("by-subnet", 2)) {
+      await expectRepliesOn(address, await recorded(address, secondDevice), [secondDevice]);
       await berth.waitUntilReachable("c1", target(address));
     }
   });
@@ -164,12 +145,12 @@ describe("nodes with two interfaces", () => {
 
   test("one node announces on both interfaces when the pool names both", async () => {
     await edit({ interfaces: [...DEVICES] });
-    const both = async (address: string): Promise<true | undefined> => {
-      const answers = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 1, device)));
-      return answers.every((macs) => macs.length === 1) ? true : undefined;
+    const both = async (address: string) => {
+      const replies = await Promise.all(DEVICES.map((device) => berth.replyingMacs(address, "c1", 1, device)));
+      return replies.every((macs) => macs.length === 1);
     };
     await forEach(async (address) => {
-      await lab.waitFor(`${address} to be announced on both interfaces`, () => both(address), { timeoutMs: 20_000 });
+      await lab.waitUntil(`${address} to be announced on both interfaces`, () => both(address), { timeoutMs: 20_000 });
       await reachedOver(address, await berth.holder(address), DEVICES);
     });
   });
@@ -204,11 +185,11 @@ describe("nodes with two interfaces", () => {
     await lab.exec("c1", ["ip", "route", "replace", address, "dev", FIRST]);
     await berth.waitUntilReachable("c1", target(address));
     // The other nodes must first have seen it reply on that segment.
-    await new Promise((resolve) => setTimeout(resolve, 3_000));
+    await sleep(3_000);
     await lab.pullCable(before);
     const after = await berth.holder(address, (node) => node !== before);
     expect((await berth.vip(address)).status?.holder?.reason).toBe("holder-unreachable");
-    await answeredOn(address, after, [FIRST]);
+    await expectRepliesOn(address, after, [FIRST]);
     await lab.plugCable(before);
   });
 
@@ -219,9 +200,8 @@ describe("nodes with two interfaces", () => {
 
   /** Waits until `kubectl berth explain` shows a return route check in this state, and returns its remedy. */
   async function returnRoute(address: string, state: Link["state"], text = ""): Promise<string> {
-    const explain = [process.execPath, `${sourceDir}../../cli/main.ts`, "--kubeconfig", lab.kubeconfigPath, "explain"];
     const probe = async (): Promise<Link | undefined> => {
-      const { stdout } = await lab.exec("cp", [...explain, address, "-o", "json"]);
+      const { stdout } = await berth.cli("cp", ["explain", address, "-o", "json"]);
       const link = (JSON.parse(stdout) as { links: readonly Link[] }).links.find(({ what }) => what === "Return route");
       return link?.state === state && link.lines.join().includes(text) ? link : undefined;
     };
@@ -275,14 +255,13 @@ describe("nodes with two interfaces", () => {
 
     describe("on a veth without an address", () => {
       beforeAll(async () => {
-        const patch = JSON.stringify({ spec: { l2: { interfaces: [secondDevice] } } });
-        await berth.kubectl("patch", "ippool", "by-subnet", "--type=merge", "-p", patch);
+        await berth.patchSpec("ippool/by-subnet", { l2: { interfaces: [secondDevice] } });
         await runOn(lab.nodes, `ip address flush dev ${secondDevice} scope global`);
       });
 
       test.each(FAMILIES)("IPv$family is announced, and the suggested route fixes it", async ({ family, address }) => {
         const remedy = await returnRoute(address, "open", `no IPv${family} route through ${secondDevice}`);
-        await answeredOn(address, await recorded(address, secondDevice), [secondDevice]);
+        await expectRepliesOn(address, await recorded(address, secondDevice), [secondDevice]);
         expect(await request(address, routerOf(family))).toBe(28);
         await runOn(lab.nodes, commandIn(remedy));
         expect(await request(address, routerOf(family))).toBe(0);

@@ -1,9 +1,9 @@
-import { accessSync, constants, realpathSync, statSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-
 /** Tests the lab itself on a running cluster: the behaviour that every other end-to-end test relies on. */
+import { accessSync, constants, realpathSync, statSync } from "node:fs";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { readyNodes } from "../lab/cluster/api-probe.ts";
+import { run } from "../lab/host/run.ts";
+import { useLab } from "./fixture.ts";
 
 const namespace = "lab-self-test";
 
@@ -67,12 +67,9 @@ interface PodList {
 }
 
 describe("the lab", () => {
-  let shared: SharedLab;
-  let lab: Lab;
+  const { lab, onCleanUp } = useLab();
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
     await lab.apply(manifest);
     for (const set of ["backend", "host"]) {
       const rollout = await lab.kubectl(["-n", namespace, "rollout", "status", `daemonset/${set}`, "--timeout=60s"]);
@@ -80,11 +77,7 @@ describe("the lab", () => {
     }
   }, 600_000);
 
-  afterAll(async () => {
-    await lab?.heal();
-    await lab?.kubectl(["delete", "namespace", namespace, "--wait=false"]);
-    await shared?.release();
-  }, 60_000);
+  onCleanUp(() => lab.kubectl(["delete", "namespace", namespace, "--wait=false"]));
 
   const pods = async (app: string): Promise<PodList["items"]> =>
     (await lab.get<PodList>(`/api/v1/namespaces/${namespace}/pods?labelSelector=app%3D${app}`)).items;
@@ -99,8 +92,8 @@ describe("the lab", () => {
     (await lab.exec(from, ["ping", "-c", "1", "-W", "1", to])).code === 0;
 
   const fetchFrom = async (client: string, address: string): Promise<Record<string, string> | undefined> => {
-    const answer = await lab.exec(client, ["curl", "--silent", "--max-time", "2", `http://${address}/`]);
-    return answer.code === 0 ? (JSON.parse(answer.stdout) as Record<string, string>) : undefined;
+    const response = await lab.exec(client, ["curl", "--silent", "--max-time", "2", `http://${address}/`]);
+    return response.code === 0 ? (JSON.parse(response.stdout) as Record<string, string>) : undefined;
   };
 
   test("runs ordinary pods on every node but the control plane's, host-network pods everywhere", async () => {
@@ -111,8 +104,8 @@ describe("the lab", () => {
   test("a client reaches a NodePort of every node, over both families and all protocols", async () => {
     for (const node of lab.nodes) {
       for (const address of [node.ipv4, `[${node.ipv6}]`]) {
-        const answer = await lab.waitFor(`${address} to respond`, () => fetchFrom("c1", `${address}:30080`));
-        expect(answer["node"]).toMatch(/^n[23]$/);
+        const response = await lab.waitFor(`${address} to respond`, () => fetchFrom("c1", `${address}:30080`));
+        expect(response["node"]).toMatch(/^n[23]$/);
         for (const mode of ["tcp", "stream", "udp"] as const) {
           const connecting = lab.connect("c1", `${address}:30090`, { mode });
           await connecting.untilOk(5);
@@ -132,22 +125,13 @@ describe("the lab", () => {
 
   test("kubectl logs and events work, anonymous kubelet access does not", async () => {
     expect(await lab.kubectl(["-n", namespace, "logs", await podOn("backend", "n2")])).toMatchObject({ code: 0 });
-    const status = [
-      "curl",
-      "-sk",
-      "-o",
-      "/dev/null",
-      "-w",
-      "%{http_code}",
-      `https://${lab.node("n2").ipv4}:10250/pods`,
-    ];
-    expect((await lab.exec("c1", status)).stdout).toBe("401");
+    const curl = ["curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}"];
+    expect((await lab.exec("c1", [...curl, `https://${lab.node("n2").ipv4}:10250/pods`])).stdout).toBe("401");
   });
 
   test("the control plane does not listen in the host's network namespace", async () => {
     const listening = await lab.exec("cp", ["ss", "-Hltn"]);
     expect(listening.stdout).toContain(":6443");
-    const { run } = await import("../lab/host/run.ts");
     expect((await run(["ss", "-Hltn"])).stdout).not.toMatch(/:(6443|2379|2380|10250|10256|10257|10259)\s/);
   });
 
@@ -168,24 +152,24 @@ describe("the lab", () => {
     await lab.killNodePrograms("n3");
     await lab.restartNodePrograms("n3");
     const exec = ["-n", namespace, "exec", await podOn("backend", "n3"), "--", "/tools", "get", "/version"];
-    await lab.waitFor("a command to run in a pod", async () => (await lab.kubectl(exec)).code === 0 || undefined);
+    await lab.waitUntil("a command to run in a pod", async () => (await lab.kubectl(exec)).code === 0);
   }, 60_000);
 
   test("pulling a cable makes a node unreachable, and plugging it in restores it", async () => {
     await lab.pullCable("n3");
     expect(await ping("c1", lab.node("n3").ipv4)).toBe(false);
     await lab.plugCable("n3");
-    await lab.waitFor("n3 to respond again", async () => ((await ping("c1", lab.node("n3").ipv4)) ? true : undefined));
+    await lab.waitUntil("n3 to respond again", async () => await ping("c1", lab.node("n3").ipv4));
   }, 30_000);
 
   test("a frozen container is unresponsive and resumes when thawed", async () => {
     const ref = { node: "n2", pod: await podOn("host", "n2") };
-    const ask = (): Promise<unknown> => fetchFrom("c1", `${lab.node("n2").ipv4}:8080`);
-    await lab.waitFor("the host pod to respond", ask);
+    const request = (): Promise<unknown> => fetchFrom("c1", `${lab.node("n2").ipv4}:8080`);
+    await lab.waitFor("the host pod to respond", request);
     await lab.freeze(ref);
-    expect(await ask()).toBeUndefined();
+    expect(await request()).toBeUndefined();
     await lab.thaw(ref);
-    await lab.waitFor("the thawed pod to respond", ask);
+    await lab.waitFor("the thawed pod to respond", request);
   }, 30_000);
 
   test("a killed container is started again by its kubelet", async () => {
@@ -193,7 +177,7 @@ describe("the lab", () => {
       (await pods("host")).find((pod) => pod.spec.nodeName === "n1")?.status.containerStatuses?.[0]?.restartCount ?? -1;
     const before = await restarts();
     await lab.kill({ node: "n1", pod: await podOn("host", "n1") });
-    await lab.waitFor("a restart", async () => ((await restarts()) > before ? true : undefined));
+    await lab.waitUntil("a restart", async () => (await restarts()) > before);
   }, 30_000);
 
   test("a node cut off from the API still serves its clients", async () => {
@@ -251,7 +235,6 @@ describe("the lab", () => {
     await lab.restartApiServer({ downMs: 500 });
     expect(lab.programProcess("kube-apiserver")).not.toEqual(before);
     expect((await pods("backend")).length).toBe(2);
-    const { readyNodes } = await import("../lab/cluster/api-probe.ts");
     expect(readyNodes(JSON.stringify(await lab.get("/api/v1/nodes")))).toEqual(["n1", "n2", "n3"]);
     expect(await fetchFrom("c1", `${lab.node("n1").ipv4}:30080`)).toBeDefined();
   }, 90_000);

@@ -1,51 +1,39 @@
 /** Tests how speakers leave and join the layer 2 group. The tests run in order, on one pool and one Service. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { LAYER2_KEY, mayLeaveLayer2 } from "../../lib/model/layer2-group.ts";
-import type { Lab } from "../lab/lab.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, onNodes, pool, service } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 const ns = "layer2-group";
 const NODES = ["n1", "n2", "n3"] as const;
 const LABEL = "berth.test/edge";
 const annotations = { "berth.dev/pool": ns };
-const on = (...values: readonly string[]) => ({
-  matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values }],
-});
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let address: string;
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  await berth.install();
   await berth.kubectl("delete", "ippool", "--all");
   await berth.apply(
-    namespace(ns),
-    pool(ns, ["10.99.0.50-10.99.0.59"], { l2: { nodeSelector: on("n1") } }),
+    pool(ns, ["10.99.0.50-10.99.0.59"], { l2: { nodeSelector: onNodes("n1") } }),
     backend("web", ["n3"], ns),
     service("web", { namespace: ns, annotations }),
   );
   await berth.rollout("web", ns);
-  address = await berth.address("web", ns);
+  address = await tenant.address("web");
   await berth.waitUntilReachable("c1", target(address));
 }, 600_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   await berth.kubectl("label", "node", "--all", `${LABEL}-`);
   await berth.install();
-  await berth.deleteNamespace(ns);
+  await berth.deleteServices(ns);
   await berth.kubectl("delete", "ippool", ns);
   await berth.untilLayer2GroupIs(...NODES);
-  await shared.release();
-}, 300_000);
+});
 
 function select(nodeSelector: object): Promise<string> {
   const patch = [{ op: "add", path: "/spec/l2", value: { nodeSelector } }];
@@ -54,8 +42,9 @@ function select(nodeSelector: object): Promise<string> {
 
 /** The number of objects in the speaker's caches of Nodes and of Leases. */
 async function cacheSizes(node: string): Promise<readonly number[]> {
-  const { stdout } = await lab.exec(node, [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
-  const size = (resource: string) => RegExp(`^berth_informer_objects{resource="${resource}"} (\\d+)`, "m").exec(stdout);
+  const metrics = await berth.speakerMetrics(node);
+  const size = (resource: string) =>
+    RegExp(`^berth_informer_objects{resource="${resource}"} (\\d+)`, "m").exec(metrics);
   return ["nodes", "leases"].map((resource) => Number(size(resource)?.[1]));
 }
 
@@ -82,8 +71,7 @@ test("an unselected speaker watches only its own Node and Lease, and the group d
 
 test("a rolling update keeps the group, and loses nothing", async () => {
   await expectNoDisruption({ berth, ns, annotations, addresses: [address] }, "after-update", async () => {
-    await berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
-    await berth.ready();
+    await berth.restartSpeakers();
   });
   await berth.untilLayer2GroupIs("n1");
   expect(await berth.kubectl("-n", berthNamespace, "logs", await berth.speakerOn("n2"))).not.toContain("Joined");
@@ -96,8 +84,7 @@ test("an edit of the selector moves the address to a speaker outside the group w
 });
 
 test("an edit of the Nodes' labels does the same without a controller", async () => {
-  await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
-  await lab.waitFor("no controller", async () => ((await berth.pods("controller")).length === 0 ? true : undefined));
+  await berth.stopControllers();
   await expectMoveWithoutLoss("n3", async () => {
     await berth.kubectl("label", "node", "n3", `${LABEL}=`);
     await berth.kubectl("label", "node", "n2", `${LABEL}-`);
@@ -110,8 +97,8 @@ test("a speaker whose kernel replies for the address joins, so that the holder r
   const conflict = async () => (await berth.vip(address)).status?.conditions?.find(({ type }) => type === "Conflict");
   await lab.exec("n1", ["ip", "addr", "add", `${address}/32`, "dev", "eth0"]);
   try {
-    const isReported = async () => ((await conflict())?.reason === "AnsweredByKernel" ? true : undefined);
-    await lab.waitFor("the holder to name n1", isReported, { timeoutMs: 90_000 });
+    const isReported = async () => (await conflict())?.reason === "AnsweredByKernel";
+    await lab.waitUntil("the holder to name n1", isReported, { timeoutMs: 90_000 });
   } finally {
     await lab.exec("n1", ["ip", "addr", "del", `${address}/32`, "dev", "eth0"]);
   }
@@ -119,27 +106,27 @@ test("a speaker whose kernel replies for the address joins, so that the holder r
 }, 150_000);
 
 test("two selected speakers get a third as their witness", async () => {
-  await select(on("n2", "n3"));
+  await select(onNodes("n2", "n3"));
   await berth.untilLayer2GroupIs(...NODES);
 });
 
 test("if the selector matches no node, one speaker stays to report that for a new Service", async () => {
-  await select(on("nosuch"));
+  await select(onNodes("nosuch"));
   await berth.untilLayer2GroupIs("n1");
   await berth.apply(service("late", { namespace: ns, annotations, app: "web" }));
-  const late = await berth.address("late", ns);
+  const late = await tenant.address("late");
   const announced = async () => (await berth.vip(late)).status?.conditions?.find(({ type }) => type === "Announced");
   expect(await lab.waitFor("the condition", announced)).toMatchObject({ status: "False", reason: "NoNodeSelected" });
 });
 
 test("the controller removes the label of a needed speaker that does not remove it itself", async () => {
-  await select(on("n2"));
+  await select(onNodes("n2"));
   await berth.untilLayer2GroupIs("n2");
   // A frozen speaker stands for one from before the group, which inherits the label in a rollback.
   const frozen = { node: "n3", pod: await berth.speakerOn("n3") };
   await lab.freeze(frozen);
   try {
-    await select(on("n1", "n2", "n3"));
+    await select(onNodes("n1", "n2", "n3"));
     await berth.untilLayer2GroupIs(...NODES);
     const lease = await berth.speakerLease("n3");
     expect(lease && [mayLeaveLayer2(lease), lease.meta.labels[LAYER2_KEY]]).toEqual([false, undefined]);

@@ -118,6 +118,21 @@ export function pool(name: string, addresses: readonly string[], spec: object = 
   };
 }
 
+/** A pool with autoAssign off, which only Services that name it can use. */
+export function manualPool(name: string, addresses: readonly string[], spec: object = {}): object {
+  return pool(name, addresses, { autoAssign: false, ...spec });
+}
+
+/** A BGPPeer for a router in AS 64500, as in docs/bgp.md. */
+export function bgpPeer(name: string, spec: object): object {
+  return { apiVersion: "berth.dev/v1alpha1", kind: "BGPPeer", metadata: { name }, spec: { asn: 64500, ...spec } };
+}
+
+/** A label selector for the named nodes. */
+export function onNodes(...values: readonly string[]): object {
+  return { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values }] };
+}
+
 export function namespace(name: string): object {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name } };
 }

@@ -1,54 +1,42 @@
 /** What markPodsNotReady does to pods. The fault matrix's dead-node rows measure what clients see. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
+import { afterEach, beforeAll, expect, test } from "@jest/globals";
 import { MARK_PODS_CONFIG_MAP } from "../../lib/model/dead-nodes.ts";
 import { CliRunner } from "../cli/program.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, isPodReady, MARK_PODS, type PodObject } from "./berth.ts";
-import { backend, namespace } from "./manifests.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace, isPodReady, MARK_PODS, type PodObject } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, manualPool } from "./manifests.ts";
 
 const ns = "mark-pods";
 
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let program: CliRunner;
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
 /** Runs no controller. */
 let victim: string;
 let others: readonly string[];
 
 beforeAll(async () => {
   program = await CliRunner.lay();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
-  await berth.install();
   others = await berth.controllerNodes();
   victim = lab.nodes.find(({ name }) => !others.includes(name))?.name ?? "";
   const pair = [victim, others[0] ?? ""];
   const apps = { web: pair, exempt: pair, single: [victim] };
-  await berth.apply(namespace(ns), manualPool(ns, ["10.99.0.50-10.99.0.59"]));
+  await berth.apply(manualPool(ns, ["10.99.0.50-10.99.0.59"]));
   for (const [app, nodes] of Object.entries(apps))
     await berth.apply(backend(app, nodes, ns), tenant.serviceManifest(app, ns, { app }));
   await tenant.annotate("exempt", "berth.dev/mark-pods-not-ready=false");
   for (const app of Object.keys(apps)) {
     await berth.rollout(app, ns);
-    await tenant.expectReachable(await tenant.address(app));
+    await berth.expectReachable(await tenant.address(app));
   }
 }, 600_000);
 
 afterEach(() => lab.heal());
 
-afterAll(async () => {
+onCleanUp(async () => {
   await berth.setMarkPods(MARK_PODS);
   await program.remove();
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+});
 
 /** Waits until the pods that are not ready belong to exactly these Deployments. */
 async function untilNotReady(...apps: readonly string[]): Promise<void> {
@@ -56,9 +44,8 @@ async function untilNotReady(...apps: readonly string[]): Promise<void> {
     const { items } = await lab.get<{ items: PodObject[] }>(`/api/v1/namespaces/${ns}/pods`);
     const notReady = items.filter((pod) => !isPodReady(pod)).map(({ metadata }) => metadata.name.split("-")[0]);
     expect(notReady).toEqual(apps);
-    return true;
   };
-  await lab.waitFor(`the pods that are not ready to be [${apps.join()}]`, check, { timeoutMs: 25_000 });
+  await lab.eventually(`the pods that are not ready to be [${apps.join()}]`, check, { timeoutMs: 25_000 });
 }
 
 async function markEvents(): Promise<readonly string[]> {
@@ -69,9 +56,9 @@ async function markEvents(): Promise<readonly string[]> {
 /** The sum of a counter over both replicas. */
 async function counted(metric: string): Promise<number> {
   let sum = 0;
-  for (const { spec, status } of await berth.pods("controller")) {
-    const { stdout } = await lab.exec(spec.nodeName, [lab.toolsPath, "get", `http://${status.podIP}:7472/metrics`]);
-    sum += Number(new RegExp(`^${metric} (\\d+)`, "m").exec(stdout)?.[1] ?? 0);
+  for (const pod of await berth.pods("controller")) {
+    const metrics = await berth.controllerMetrics(pod);
+    sum += Number(new RegExp(`^${metric} (\\d+)`, "m").exec(metrics)?.[1] ?? 0);
   }
   return sum;
 }
@@ -80,11 +67,11 @@ test("without the permission, marks nothing, and doctor says what to apply", asy
   await berth.setMarkPods(false);
   await berth.kubectl("-n", berthNamespace, "create", "configmap", MARK_PODS_CONFIG_MAP);
   const doctor = async () => {
-    const argv = [process.execPath, program.path, "--kubeconfig", lab.kubeconfigPath, "doctor"];
-    expect((await lab.exec("c1", argv)).stdout).toContain("deploy/optional/mark-pods-not-ready.yaml");
-    return true;
+    expect((await berth.cli("c1", ["doctor"], program.path)).stdout).toContain(
+      "deploy/optional/mark-pods-not-ready.yaml",
+    );
   };
-  await lab.waitFor("doctor to name the manifest", doctor, { everyMs: 1_000 });
+  await lab.eventually("doctor to name the manifest", doctor, { everyMs: 1_000 });
   await lab.pullCable(victim);
   await sleep(4_000);
   await lab.plugCable(victim);

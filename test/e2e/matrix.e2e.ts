@@ -6,8 +6,7 @@ import { MatrixFixture } from "../bench/matrix/fixture.ts";
 import { violatedGuarantees, worstOf } from "../bench/matrix/guarantees.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth } from "./berth.ts";
+import { useBerth } from "./fixture.ts";
 
 /**
  * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
@@ -21,34 +20,22 @@ const wantedOthers = wanted.filter((name) => !wantedDeadNode.some((row) => row.n
 
 const MASS_GENEROUS_MS = 6_000;
 
-let shared: SharedLab;
-let berth: Berth;
-
-beforeAll(async () => {
-  shared = await withLab();
-  berth = new Berth(shared.lab);
-  await berth.install();
-}, 600_000);
-
-afterAll(() => shared.release(), 240_000);
+const { lab, berth } = useBerth();
 
 function describeMatrix(): void {
-  let stage: MatrixFixture;
+  const fixture = new MatrixFixture(berth);
 
-  beforeAll(async () => {
-    stage = new MatrixFixture(berth);
-    await stage.build();
-  }, 600_000);
+  beforeAll(() => fixture.build(), 600_000);
 
   afterAll(async () => {
-    await shared.lab.heal();
-    await stage.clear();
+    await lab.heal();
+    await fixture.clear();
   }, 240_000);
 
   async function tryRow(name: string): Promise<void> {
     const row = rows.find((one) => one.name === name);
     if (row === undefined) throw new Error(`the matrix has no row ${name}`);
-    const result = await runRow(stage, row);
+    const result = await runRow(fixture, row);
     const { outageMs, lost, cut, udpMs } = worstOf(result);
     const also = Object.entries(result.seen).map(([what, value]) => `, ${what} ${Math.round(value)}`);
     console.log(

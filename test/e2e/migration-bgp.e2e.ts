@@ -1,26 +1,21 @@
 /** Migrates from a real MetalLB in native BGP mode to Berth with the commands from docs/migrating.md. */
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { archivePath, root } from "../../scripts/image/names.ts";
+import { beforeAll, expect, test } from "@jest/globals";
+import { root } from "../../scripts/image/names.ts";
 import { type Metallb, prepareMetallb } from "../lab/addons/metallb.ts";
-import { Router } from "../lab/addons/routers.ts";
+import type { Router } from "../lab/addons/routers.ts";
 import { runOrThrow } from "../lab/host/run.ts";
-import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { ALL_NODES, documented, ROUTER_HOSTS } from "./bgp-network.ts";
+import { berthNamespace, optionalManifestPath, target } from "./berth.ts";
+import { ALL_NODES, documented, ROUTER_HOSTS, startRouter } from "./bgp-network.ts";
+import { useTenantWithoutBerth } from "./fixture.ts";
 import { installMetallb, metallbNamespace, metallbObject, uninstallMetallb } from "./metallb.ts";
 import { documentedSteps, UserShell } from "./migration-steps.ts";
-import { Tenant } from "./tenant.ts";
 
 const PASSWORD = "ge'heim$1";
-const PERMISSION = join(root, "deploy/optional/bgp-passwords.yaml");
+const PERMISSION = optionalManifestPath("bgp-passwords");
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
+const { lab, berth, tenant, onCleanUp } = useTenantWithoutBerth("migration-bgp");
 let metallb: Metallb;
 let router: Router;
 let shell: UserShell;
@@ -42,50 +37,33 @@ function configuration(peerAddress: string): readonly object[] {
 
 beforeAll(async () => {
   metallb = await prepareMetallb();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, "migration-bgp");
   shell = await UserShell.open(lab);
   const host = lab.host(ROUTER_HOSTS.frr);
   await createRemoteSegment([host]);
   const config = documented("frr").replace(" bgp listen", (line) => ` neighbor nodes password ${PASSWORD}\n${line}`);
-  router = await Router.start({
-    kind: "frr",
-    namespace: host.namespace,
-    config,
-    spawn: (argv) => lab.spawn(host.name, argv),
-  });
-  // Remove what an earlier test left installed.
-  await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
+  router = await startRouter(lab, "frr", config);
   await installMetallb(berth, metallb, configuration(host.ipv4));
-  await lab.loadImage(archivePath);
-  await tenant.build();
+  await tenant.deployBackends();
 }, 1_500_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   shell.close();
   await uninstallMetallb(berth, metallb);
   await router.stop();
   await removeRemoteSegment([lab.host(ROUTER_HOSTS.frr)]);
-  await berth.install();
-  await berth.kubectl("delete", "bgpp", "--all");
   await berth.kubectl("delete", "-f", PERMISSION, "--ignore-not-found");
   await berth.kubectl("-n", berthNamespace, "delete", "secret", "bgp-password", "bgp-password-2", "--ignore-not-found");
-  await tenant.clear();
-  await shared.release();
-}, 400_000);
+});
 
 /** Waits until every node announces the aggregate, and the host route with its community. */
 async function expectAnnounced(address: string): Promise<void> {
   const nextHops = ALL_NODES.map((name) => lab.node(name).ipv4);
-  await lab.waitFor(
+  await lab.eventually(
     "the routes",
     async () => {
       expect(await router.routes()).toEqual({ [address]: nextHops, "10.50.0.16/28": nextHops });
       const { paths } = JSON.parse(await router.command(`show bgp ipv4 unicast ${address}/32 json`));
       expect(paths).toMatchObject(nextHops.map(() => ({ community: { string: "64512:100" } })));
-      return true;
     },
     { timeoutMs: 60_000 },
   );

@@ -1,14 +1,11 @@
 /** Tries Berth beside a real MetalLB and then migrates to it, with the commands from docs/migrating.md. */
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import { archivePath } from "../../scripts/image/names.ts";
+import { beforeAll, expect, test } from "@jest/globals";
 import { type Metallb, prepareMetallb } from "../lab/addons/metallb.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, manifestPath, target } from "./berth.ts";
+import { target } from "./berth.ts";
+import { useTenantWithoutBerth } from "./fixture.ts";
 import type { ServiceOptions } from "./manifests.ts";
 import { installMetallb, metallbObject, uninstallMetallb } from "./metallb.ts";
 import { documentedSteps, UserShell } from "./migration-steps.ts";
-import { Tenant } from "./tenant.ts";
 
 const WORK_ONLY = { priority: 1, serviceSelectors: [{ matchLabels: { use: "work" } }] };
 /** The pools are applied in this order, so "home" could give every Service a new address before the others exist. */
@@ -31,25 +28,15 @@ const SERVICES: Readonly<Record<string, ServiceOptions>> = {
 };
 const names = Object.keys(SERVICES);
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
+const { lab, berth, tenant, onCleanUp } = useTenantWithoutBerth("migration");
 let metallb: Metallb;
 let shell: UserShell;
 
 beforeAll(async () => {
   metallb = await prepareMetallb();
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, "migration");
   shell = await UserShell.open(lab);
-  // Remove what an earlier test left installed.
-  await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
   await installMetallb(berth, metallb, CONFIGURATION);
-  await lab.loadImage(archivePath);
-  await tenant.build();
+  await tenant.deployBackends();
   // Deleting this Service leaves a gap in the pool, so allocating from scratch would give different addresses.
   await berth.apply(tenant.serviceManifest("gone"));
   await tenant.address("gone");
@@ -58,14 +45,11 @@ beforeAll(async () => {
   await tenant.remove("gone");
 }, 1_500_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   await uninstallMetallb(berth, metallb);
   await shell.run(["helm uninstall berth -n berth-system --wait --ignore-not-found"]);
   shell.close();
-  await berth.install();
-  await tenant.clear();
-  await shared.release();
-}, 400_000);
+});
 
 const addresses = () => Promise.all(names.map((name) => tenant.addresses(name, name === "both" ? 2 : 1)));
 
@@ -87,7 +71,7 @@ test("during a trial, Berth serves one Service and MetalLB's Services are undist
   await shell.run([inNamespace(`kubectl apply -f - <<EOF\n${manifest}EOF`)]);
   const address = await tenant.address("trial");
   expect(address).toMatch(/^10\.99\.0\.24[0-5]$/);
-  await tenant.expectReachable(address);
+  await berth.expectReachable(address);
   expect(await berth.replyingMacs(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
   await berth.apply(tenant.serviceManifest("later"));
   expect(await tenant.address("later")).toBe("10.99.0.160");
@@ -116,13 +100,13 @@ test("every Service keeps its addresses throughout, and in the end only Berth an
       expect(summary).toMatchObject({ failed: 0, errors: {} });
     await shell.run(switchOver);
     await Promise.all(all.map((a) => berth.holder(a)));
-    await tenant.expectReachable(...all);
+    await berth.expectReachable(...all);
     await uninstallMetallb(berth, metallb);
   } finally {
     await Promise.all(watches.map((watch) => watch.stop()));
   }
   expect(watches.map(({ lines }) => [...new Set(lines)])).toEqual(before.map((own) => [own.join(" ")]));
-  await tenant.expectReachable(...all);
+  await berth.expectReachable(...all);
   for (const address of all)
     expect(await berth.replyingMacs(address, "c2", 1)).toEqual([lab.node(await berth.holder(address)).mac]);
 }, 600_000);

@@ -1,39 +1,19 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { backend, manifest, namespace, pool, service } from "./manifests.ts";
-import { Tenant } from "./tenant.ts";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { berthNamespace } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { backend, manifest, manualPool, namespace, pool, service } from "./manifests.ts";
 
 const ns = "pools";
 
 describe("allocating and releasing addresses", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant } = useTenant(ns);
 
-  beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
-    await berth.apply(namespace(ns), backend("web", ["n2"], ns));
-    await berth.rollout("web", ns);
-  }, 600_000);
-
-  afterAll(async () => {
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", "--all");
-    await shared.release();
-  }, 180_000);
-
-  const inPool = (name: string, poolName: string) =>
-    service(name, { namespace: ns, annotations: { "berth.dev/pool": poolName }, app: "web" });
+  beforeAll(() => tenant.deploy("web", ["n2"]), 600_000);
 
   test("reports a full pool on the Service, and assigns an address as soon as the pool grows", async () => {
-    await berth.apply(pool("small", ["10.99.0.230/32"], { autoAssign: false }), inPool("first", "small"));
-    expect(await berth.address("first", ns)).toBe("10.99.0.230");
-    await berth.apply(inPool("second", "small"));
+    await berth.apply(manualPool("small", ["10.99.0.230/32"]), tenant.serviceManifest("first", "small"));
+    expect(await tenant.address("first")).toBe("10.99.0.230");
+    await berth.apply(tenant.serviceManifest("second", "small"));
     const event = await lab.waitFor("an event with the reason", async () =>
       (await berth.events("second", "PoolExhausted", ns)).at(-1),
     );
@@ -42,14 +22,14 @@ describe("allocating and releasing addresses", () => {
     expect(status.conditions).toContainEqual(
       expect.objectContaining({ type: "berth.dev/AddressAssigned", status: "False", reason: "PoolExhausted" }),
     );
-    await berth.apply(pool("small", ["10.99.0.230/31"], { autoAssign: false }));
-    expect(await berth.address("second", ns)).toBe("10.99.0.231");
-    expect(await berth.address("first", ns)).toBe("10.99.0.230");
+    await berth.apply(manualPool("small", ["10.99.0.230/31"]));
+    expect(await tenant.address("second")).toBe("10.99.0.231");
+    expect(await tenant.address("first")).toBe("10.99.0.230");
   });
 
   test("a pool that is edited to be invalid keeps working, and reports it in a condition and an event", async () => {
     // For IPv4 the API server itself would reject this.
-    await berth.apply(pool("small", ["10.99.0.230/31", "fd99::239-fd99::232"], { autoAssign: false }));
+    await berth.apply(manualPool("small", ["10.99.0.230/31", "fd99::239-fd99::232"]));
     const swapped = "swap the two addresses";
     const event = await lab.waitFor("an event of the pool", async () =>
       (await berth.events("small", "InvalidRange")).at(-1),
@@ -58,11 +38,11 @@ describe("allocating and releasing addresses", () => {
     expect(event.message).toContain(swapped);
     const described = await berth.kubectl("describe", "ippool", "small");
     expect(described).toMatch(/Warning\s+InvalidRange/);
-    await new Tenant(berth, ns).waitForPoolCondition("small", "Ready", "InvalidRange: spec.addresses[1]: ");
-    expect(await berth.address("first", ns)).toBe("10.99.0.230");
+    await tenant.waitForPoolCondition("small", "Ready", "InvalidRange: spec.addresses[1]: ");
+    expect(await tenant.address("first")).toBe("10.99.0.230");
     const holder = await berth.holder("10.99.0.230");
     expect(await berth.replyingMacs("10.99.0.230")).toEqual([lab.node(holder).mac]);
-    await berth.apply(pool("small", ["10.99.0.230/31"], { autoAssign: false }));
+    await berth.apply(manualPool("small", ["10.99.0.230/31"]));
     await berth.kubectl("wait", "ippool", "small", "--for=condition=Ready", "--timeout=30s");
   });
 
@@ -70,7 +50,7 @@ describe("allocating and releasing addresses", () => {
     await berth.apply(service("waiting", { namespace: ns, app: "web" }));
     await lab.waitFor("an event with the reason", async () => (await berth.events("waiting", "NoPool", ns)).at(-1));
     await berth.apply(pool("later", ["10.99.0.240/32"]));
-    expect(await berth.address("waiting", ns)).toBe("10.99.0.240");
+    expect(await tenant.address("waiting")).toBe("10.99.0.240");
     await berth.kubectl("-n", ns, "delete", "service", "waiting", "--wait=true", "--timeout=30s");
     await berth.kubectl("delete", "ippool", "later");
   });
@@ -79,21 +59,19 @@ describe("allocating and releasing addresses", () => {
     await berth.kubectl("-n", ns, "patch", "service", "first", "-p", '{"spec":{"type":"ClusterIP"}}');
     const clean = async () => {
       const { loadBalancer, conditions = [] } = (await berth.service("first", ns)).status;
-      return loadBalancer?.ingress === undefined && conditions.length === 0 ? true : undefined;
+      return loadBalancer?.ingress === undefined && conditions.length === 0;
     };
-    await lab.waitFor("status and condition to be gone", clean);
-    const free = async () =>
-      (await berth.vips()).some(({ spec }) => spec.address === "10.99.0.230") ? undefined : true;
-    await lab.waitFor("the address to be free", free);
+    await lab.waitUntil("status and condition to be gone", clean);
+    await berth.untilReleased("10.99.0.230");
     expect(await berth.replyingMacs("10.99.0.230")).toEqual([]);
     await berth.kubectl("-n", ns, "patch", "service", "first", "-p", '{"spec":{"type":"LoadBalancer"}}');
-    const address = await berth.address("first", ns);
+    const address = await tenant.address("first");
     const node = await berth.holder(address);
     expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
   });
 
   test("deleting a namespace releases its addresses", async () => {
-    await berth.apply(namespace("doomed"), pool("doomed", ["10.99.0.244/30", "fd99::244/126"], { autoAssign: false }));
+    await berth.apply(namespace("doomed"), manualPool("doomed", ["10.99.0.244/30", "fd99::244/126"]));
     const options = {
       namespace: "doomed",
       families: "RequireDualStack",
@@ -107,29 +85,21 @@ describe("allocating and releasing addresses", () => {
     const addresses = [...(await berth.addresses("a", 2, "doomed")), ...(await berth.addresses("b", 2, "doomed"))];
     for (const address of addresses) await berth.holder(address);
     await berth.kubectl("delete", "namespace", "doomed", "--wait=true", "--timeout=90s");
-    const free = async () =>
-      (await berth.vips()).some(({ spec }) => addresses.includes(spec.address)) ? undefined : true;
-    await lab.waitFor("all its addresses to be free", free);
+    await berth.untilReleased(...addresses);
     for (const address of addresses) expect(await berth.replyingMacs(address, "c1", 1)).toEqual([]);
   }, 180_000);
 
   test("Services created at the same time never share an address, even across a leader change", async () => {
-    await berth.apply(pool("burst", ["10.99.0.128/26"], { autoAssign: false }));
+    await berth.apply(manualPool("burst", ["10.99.0.128/26"]));
     const names = Array.from({ length: 30 }, (_, index) => `burst-${index}`);
     const created = Promise.all(
-      names.map((name) => lab.kubectl(["create", "-f", "-"], { input: manifest(inPool(name, "burst")) })),
+      names.map((name) =>
+        lab.kubectl(["create", "-f", "-"], { input: manifest(tenant.serviceManifest(name, "burst")) }),
+      ),
     );
     const pods = (await berth.pods("controller")).map(({ metadata }) => metadata.name);
-    await berth.kubectl(
-      "-n",
-      berthNamespace,
-      "delete",
-      "pod",
-      pods[0] ?? "",
-      "--force",
-      "--grace-period=0",
-      "--wait=false",
-    );
+    const force = ["--force", "--grace-period=0", "--wait=false"];
+    await berth.kubectl("-n", berthNamespace, "delete", "pod", pods[0] ?? "", ...force);
     expect((await created).map(({ code }) => code)).toEqual(names.map(() => 0));
     const addresses = await Promise.all(names.map((name) => berth.address(name, ns, 60_000)));
     expect(new Set(addresses).size).toBe(names.length);

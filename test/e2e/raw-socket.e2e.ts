@@ -1,20 +1,11 @@
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
+import { describe, expect, test } from "@jest/globals";
 import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
+import { useLab } from "./fixture.ts";
 
 /** Tests the raw-socket addon, as compiled for our Node.js, from a lab node to an outside client. */
 describe("raw-socket", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-
-  beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-  }, 600_000);
-
-  afterAll(() => shared.release(), 60_000);
+  const { lab } = useLab();
 
   const pingOnce = join(sourceDir, "../speaker/network/ping-once.ts");
 

@@ -1,7 +1,8 @@
+/** Installs the output of `make release` with the commands from docs/install.md, with and without a registry. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
+import { beforeAll, describe, expect, test } from "@jest/globals";
 import { root } from "../../scripts/image/names.ts";
 import { platformNames } from "../../scripts/image/platform.ts";
 import { preparePlatforms } from "../../scripts/image/tools.ts";
@@ -9,15 +10,12 @@ import { buildRelease } from "../../scripts/release/build.ts";
 import { prepareHelm } from "../lab/addons/helm.ts";
 import { Registry, registryHost } from "../lab/addons/registry.ts";
 import { runOrThrow } from "../lab/host/run.ts";
-import type { Lab } from "../lab/lab.ts";
 import { nodePaths } from "../lab/paths.ts";
 import { apiPort } from "../lab/plan.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { useCrossTools } from "../lab/toolchain/cross-tools.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
-/** Installs the output of `make release` with the commands from docs/install.md, with and without a registry. */
+import { berthNamespace, manifestPath, target } from "./berth.ts";
+import { useTenantWithoutBerth } from "./fixture.ts";
+import { manualPool, service } from "./manifests.ts";
 
 const ns = "release";
 const annotations = { "berth.dev/pool": ns };
@@ -28,9 +26,7 @@ const EXAMPLE = "registry.example.com/berth";
 describe("a release", () => {
   const dist = mkdtempSync(join(tmpdir(), "berth-dist-"));
   const page = readFileSync(join(root, "docs/install.md"), "utf8");
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenantWithoutBerth(ns);
   let registry: Registry;
   let image: string;
   let digest: string;
@@ -48,7 +44,7 @@ describe("a release", () => {
     Promise.all(lab.nodes.map(({ name }) => act(name)));
 
   /** Removes the image from a node under all of its names, including the one that the node gave it. */
-  async function forget(node: string): Promise<void> {
+  async function removeImage(node: string): Promise<void> {
     const names = await ctr(node, "-n", "k8s.io", "image", "list", "-q", `target.digest==${digest}`);
     await ctr(node, "-n", "k8s.io", "image", "remove", "--sync", ...names.trim().split("\n"));
   }
@@ -58,9 +54,6 @@ describe("a release", () => {
   }
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
     image = `${registryHost(lab, "c2")}/berth`;
     await useCrossTools();
     const platforms = preparePlatforms(platformNames.join(","));
@@ -68,19 +61,13 @@ describe("a release", () => {
     await buildRelease({ version: VERSION, image }, platforms, new Date(0), dist);
     digest = /sha256:\w{64}/.exec(readFileSync(join(dist, "berth-registry.yaml"), "utf8"))?.[0] ?? "";
     registry = await Registry.start(lab, "c2");
-    // Remove what an earlier test left installed.
-    await uninstall(manifestPath);
-    await berth.apply(namespace(ns), backend("web", ["n2", "n3"], ns));
-    await berth.rollout("web", ns);
+    await tenant.deploy("web", ["n2", "n3"]);
   }, 900_000);
 
-  afterAll(async () => {
+  onCleanUp(async () => {
     await registry?.stop();
     rmSync(dist, { recursive: true });
-    await berth.install();
-    await berth.deleteNamespace(ns);
-    await shared.release();
-  }, 300_000);
+  });
 
   /**
    * Applies one of the manifests, checks that a Service is reachable, and uninstalls again.
@@ -95,14 +82,14 @@ describe("a release", () => {
     const images = `jsonpath={.items[*].status.containerStatuses[*].${shownAs}}`;
     const shown = await berth.kubectl("-n", berthNamespace, "get", "pods", "-o", images);
     expect(new Set(shown.split(" "))).toEqual(new Set(named));
-    const addresses = pool(ns, ["10.99.0.228/31"], { autoAssign: false });
+    const addresses = manualPool(ns, ["10.99.0.228/31"]);
     await berth.apply(addresses, service("web", { namespace: ns, annotations }));
-    const address = await berth.address("web", ns);
+    const address = await tenant.address("web");
     await berth.holder(address);
     await berth.waitUntilReachable("c1", target(address));
     await berth.kubectl("-n", ns, "delete", "service", "web");
     await uninstall(manifest);
-    await onEveryNode(forget);
+    await onEveryNode(removeImage);
   }
 
   test("installs without a registry: the archive is imported on every node", async () => {
@@ -131,14 +118,8 @@ describe("a release", () => {
     await berth.apply(service("web", { namespace: ns }));
     await berth.holder(await berth.address("web", ns, 90_000), undefined, 90_000);
     await berth.waitUntilReachable("c1", target("10.99.0.228"));
-    const images = await berth.kubectl(
-      "-n",
-      berthNamespace,
-      "get",
-      "pods",
-      "-o",
-      "jsonpath={..spec.containers[*].image}",
-    );
+    const output = "jsonpath={..spec.containers[*].image}";
+    const images = await berth.kubectl("-n", berthNamespace, "get", "pods", "-o", output);
     expect(new Set(images.split(" "))).toEqual(new Set([`${image}:${VERSION}`]));
     expect(await helm("uninstall", "berth", "--wait", ...cluster)).toMatchObject({ code: 0 });
     await uninstall(manifestPath);

@@ -1,34 +1,20 @@
 /** Pools that overlap what the cluster or its network uses, with the real API server, routes and probes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, manifestPath } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { beforeAll, expect, test } from "@jest/globals";
+import { berthNamespace } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const CONTROLLER = ["-n", berthNamespace, "deployment/berth-controller"];
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let user: Tenant;
+const { lab, berth, tenant, onCleanUp } = useTenant("safe-pools");
 
-beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  user = new Tenant(berth, "safe-pools");
-  await berth.install();
-  await user.build();
-}, 600_000);
+beforeAll(() => tenant.deployBackends(), 600_000);
 
-afterAll(async () => {
-  await user.clear();
+onCleanUp(async () => {
   await berth.kubectl("set", "env", ...CONTROLLER, "BERTH_PROBE_FREE_ADDRESSES-");
-  await lab.apply(manifestPath);
-  await berth.ready();
-  await shared.release();
-}, 240_000);
+  await berth.install();
+});
 
 async function withAddresses(host: string, addresses: readonly string[], run: () => Promise<void>): Promise<void> {
   for (const address of addresses) await lab.exec(host, ["ip", "address", "add", `${address}/24`, "dev", "eth0"]);
@@ -43,40 +29,40 @@ test("a pool that holds only a node's address is never Ready", async () => {
   await berth.apply(manualPool("node", [lab.node("n1").ipv4]));
   const waited = await lab.kubectl(["wait", "ippool/node", "--for=condition=Ready", "--timeout=3s"]);
   expect(waited.stderr).toContain("timed out");
-  await user.waitForPoolCondition("node", "Ready", "Empty");
+  await tenant.waitForPoolCondition("node", "Ready", "Empty");
 });
 
 test("a pool in the Service CIDR allocates nothing", async () => {
-  await berth.apply(manualPool("services", ["10.96.0.1"]), user.serviceManifest("ingress", "services"));
-  await user.waitForPoolCondition("services", "Ready", "ServiceCIDROverlap");
-  expect(await user.waitForReason("ingress", "PoolExhausted")).toContain("ServiceCIDR kubernetes");
+  await berth.apply(manualPool("services", ["10.96.0.1"]), tenant.serviceManifest("ingress", "services"));
+  await tenant.waitForPoolCondition("services", "Ready", "ServiceCIDROverlap");
+  expect(await tenant.waitForReason("ingress", "PoolExhausted")).toContain("ServiceCIDR kubernetes");
 });
 
 test("a waiting Service does not get the gateway", async () => {
-  await berth.apply(user.serviceManifest("routed", "router"), manualPool("router", ["10.99.0.1", "10.99.0.130"]));
-  expect(await user.address("routed")).toBe("10.99.0.130");
-  await user.waitForPoolCondition("router", "Ready", "10.99.0.1 (a gateway of node n1)");
+  await berth.apply(tenant.serviceManifest("routed", "router"), manualPool("router", ["10.99.0.1", "10.99.0.130"]));
+  expect(await tenant.address("routed")).toBe("10.99.0.130");
+  await tenant.waitForPoolCondition("router", "Ready", "10.99.0.1 (a gateway of node n1)");
 });
 
 test("a Service gets a free address beside a host that has the pool's first four", async () => {
   await withAddresses("c2", ["10.99.0.60", "10.99.0.61", "10.99.0.62", "10.99.0.63"], async () => {
-    await berth.apply(manualPool("twice", ["10.99.0.60-10.99.0.79"]), user.serviceManifest("second", "twice"));
-    await lab.waitFor(
-      "the first free address",
-      async () => (await user.address("second")) === "10.99.0.64" || undefined,
-    );
-    await user.expectReachable("10.99.0.64");
+    await berth.apply(manualPool("twice", ["10.99.0.60-10.99.0.79"]), tenant.serviceManifest("second", "twice"));
+    await lab.waitUntil("the first free address", async () => (await tenant.address("second")) === "10.99.0.64");
+    await berth.expectReachable("10.99.0.64");
   });
 });
 
 test("a node without a pod that takes the address is a conflict under policy Local", async () => {
-  await berth.apply(manualPool("local", ["10.99.0.120"]), user.serviceManifest("local", "local", { policy: "Local" }));
-  await berth.holder(await user.address("local"));
+  await berth.apply(
+    manualPool("local", ["10.99.0.120"]),
+    tenant.serviceManifest("local", "local", { policy: "Local" }),
+  );
+  await berth.holder(await tenant.address("local"));
   await withAddresses("n1", ["10.99.0.120"], async () => {
     await berth.kubectl("wait", "virtualip/10.99.0.120", "--for=condition=Conflict", "--timeout=30s");
     const event = await lab.waitFor(
       "the event",
-      async () => (await berth.events("local", "AnsweredByKernel", user.ns))[0],
+      async () => (await berth.events("local", "AnsweredByKernel", tenant.ns))[0],
     );
     expect(event.message).toMatch(/^n1 also replies/);
   });
@@ -86,26 +72,26 @@ test("a controller that may not read ServiceCIDRs works, and still avoids Cluste
   const path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/berth-controller";
   const role = await lab.get<{ rules: readonly { resources: readonly string[] }[] }>(path);
   const rules = role.rules.filter(({ resources }) => !resources.includes("servicecidrs"));
-  await user.patch("clusterrole", "berth-controller", { rules });
+  await tenant.patch("clusterrole", "berth-controller", { rules });
   await berth.kubectl("rollout", "restart", ...CONTROLLER);
   await berth.ready();
-  await berth.apply(manualPool("services", ["10.96.0.1"]), user.serviceManifest("ingress", "services"));
-  await user.waitForPoolCondition("services", "Ready", "10.96.0.1 (the ClusterIP of Service default/kubernetes)");
-  expect(await berth.ingress("ingress", user.ns)).toEqual([]);
+  await berth.apply(manualPool("services", ["10.96.0.1"]), tenant.serviceManifest("ingress", "services"));
+  await tenant.waitForPoolCondition("services", "Ready", "10.96.0.1 (the ClusterIP of Service default/kubernetes)");
+  expect(await berth.ingress("ingress", tenant.ns)).toEqual([]);
 }, 180_000);
 
 test("with probing turned off, only assigned addresses are probed", async () => {
   await berth.kubectl("set", "env", ...CONTROLLER, "BERTH_PROBE_FREE_ADDRESSES=false");
   await berth.ready();
   const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-controller`;
-  await lab.waitFor("a new leader", async () => {
+  await lab.waitUntil("a new leader", async () => {
     const { metadata } = await lab.get<{ metadata: { annotations: Record<string, string> } }>(path);
-    return metadata.annotations["berth.dev/next-addresses"] === "[]" || undefined;
+    return metadata.annotations["berth.dev/next-addresses"] === "[]";
   });
   const capture = await lab.capture("c1%eth0", "arp");
   try {
-    await berth.apply(manualPool("quiet", ["10.99.0.140-10.99.0.149"]), user.serviceManifest("quiet", "quiet"));
-    await user.expectReachable(await user.address("quiet"));
+    await berth.apply(manualPool("quiet", ["10.99.0.140-10.99.0.149"]), tenant.serviceManifest("quiet", "quiet"));
+    await berth.expectReachable(await tenant.address("quiet"));
     // Probes would start with the next renewal of the controller's Lease, within two seconds.
     await sleep(4_000);
   } finally {

@@ -1,45 +1,31 @@
-import { readFileSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { loadAll } from "js-yaml";
-import { fields, items, type Json } from "../../lib/model/decode.ts";
-import { changedFields, fluxStatus } from "../deploy/gitops.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
 /**
  * The basic end-to-end test: a Service gets an address that a client outside the cluster can reach. `make test-all`
  * runs this file with kube-proxy in both nftables and iptables mode (BERTH_LAB_PROXY).
  */
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { loadAll } from "js-yaml";
+import { fields, items, type Json } from "../../lib/model/decode.ts";
+import { changedFields, fluxStatus } from "../deploy/gitops.ts";
+import { berthNamespace, manifestPath, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool, service } from "./manifests.ts";
 
 const ns = "smoke";
-const pools = [pool("smoke", ["10.99.0.200-10.99.0.209", "fd99::200-fd99::209"], { autoAssign: false })];
 const annotations = { "berth.dev/pool": "smoke" };
 
 describe("smoke test", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant } = useTenant(ns);
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
-    await berth.apply(namespace(ns), ...pools, backend("web", ["n2", "n3"], ns));
-    await berth.rollout("web", ns);
+    await berth.apply(manualPool(ns, ["10.99.0.200-10.99.0.209", "fd99::200-fd99::209"]));
+    await tenant.deploy("web", ["n2", "n3"]);
   }, 600_000);
-
-  afterAll(async () => {
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", "smoke");
-    await shared.release();
-  }, 120_000);
 
   test("an address of each family is reached from outside, over HTTP, TCP and UDP", async () => {
     await berth.apply(service("web", { namespace: ns, families: "RequireDualStack", annotations }));
-    const addresses = await berth.addresses("web", 2, ns);
+    const addresses = await tenant.addresses("web", 2);
     expect(addresses).toEqual([expect.stringMatching(/^10\.99\.0\.20\d$/), expect.stringMatching(/^fd99::20\d$/)]);
     expect((await berth.ingress("web", ns)).map(({ ipMode }) => ipMode)).toEqual(["VIP", "VIP"]);
     for (const address of addresses) {
@@ -72,7 +58,7 @@ describe("smoke test", () => {
   });
 
   test("exactly one node replies for an address, with the MAC in the holder record", async () => {
-    for (const address of await berth.addresses("web", 2, ns)) {
+    for (const address of await tenant.addresses("web", 2)) {
       const node = await berth.holder(address);
       const { status } = await berth.vip(address);
       expect(status?.holder?.mac).toBe(lab.node(node).mac);
@@ -81,7 +67,7 @@ describe("smoke test", () => {
   });
 
   test("kubectl get shows the reasons, and the details only with -o wide", async () => {
-    const [address = ""] = await berth.addresses("web", 2, ns);
+    const [address = ""] = await tenant.addresses("web", 2);
     const node = await berth.holder(address);
     const cells = async (...args: readonly string[]) =>
       (await berth.kubectl("get", "--no-headers", ...args)).trim().split(/ +/);
@@ -100,9 +86,8 @@ describe("smoke test", () => {
     const manifest = (bgp: string) =>
       `apiVersion: berth.dev/v1alpha1\nkind: IPPool\nmetadata: { name: ${name} }\nspec:\n  addresses: [10.50.0.0/28]\n  autoAssign: false\n  ${bgp}\n`;
     const untilRow = (pattern: RegExp) =>
-      lab.waitFor(
-        `the pool to match ${pattern}`,
-        async () => pattern.test(await berth.kubectl("get", "ipp", name, "-o", "wide")) || undefined,
+      lab.waitUntil(`the pool to match ${pattern}`, async () =>
+        pattern.test(await berth.kubectl("get", "ipp", name, "-o", "wide")),
       );
     try {
       await lab.apply(manifest(""));
@@ -121,12 +106,12 @@ describe("smoke test", () => {
   test("probes the address first, then sends five rounds of gratuitous ARP in both forms, 1.1 s apart", async () => {
     const capture = await lab.capture("c1", "arp");
     await berth.apply(service("announced", { namespace: ns, annotations, app: "web" }));
-    const address = await berth.address("announced", ns);
+    const address = await tenant.address("announced");
     const { mac } = lab.node(await berth.holder(address));
     const announcements = () =>
       capture.views.filter(({ arp }) => arp?.senderIp === address && arp.targetIp === address);
-    await lab.waitFor("ten announcements", () => (announcements().length >= 10 ? true : undefined));
-    await new Promise((resolve) => setTimeout(resolve, 2_500));
+    await lab.waitUntil("ten announcements", () => announcements().length >= 10);
+    await sleep(2_500);
     await capture.stop();
     const sent = announcements();
     const probes = capture.views.filter(({ arp }) => arp?.senderIp === "0.0.0.0" && arp.targetIp === address);
@@ -144,11 +129,10 @@ describe("smoke test", () => {
   });
 
   test("with externalTrafficPolicy Local a node with the endpoint holds it, and the pod sees the client's address", async () => {
-    await berth.apply(backend("local", ["n3"], ns));
-    await berth.rollout("local", ns);
+    await tenant.deploy("local", ["n3"]);
     const local = { namespace: ns, policy: "Local", families: "RequireDualStack", annotations } as const;
     await berth.apply(service("local", local));
-    const addresses = await berth.addresses("local", 2, ns);
+    const addresses = await tenant.addresses("local", 2);
     for (const address of addresses) {
       expect(await berth.holder(address)).toBe("n3");
       const client = lab.connect("c1", target(address));
@@ -158,8 +142,7 @@ describe("smoke test", () => {
       expect(Object.keys(summary.seenClients)).toEqual([seen]);
       expect(Object.keys(summary.nodes)).toEqual(["n3"]);
     }
-    await berth.apply(backend("local", ["n2"], ns));
-    await berth.rollout("local", ns);
+    await tenant.deploy("local", ["n2"]);
     for (const address of addresses) {
       expect(await berth.holder(address, (node) => node === "n2")).toBe("n2");
       expect(await berth.replyingMacs(address)).toEqual([lab.node("n2").mac]);
@@ -174,22 +157,22 @@ describe("smoke test", () => {
       const ofIt = `app.kubernetes.io/component=${component}`;
       return berth.kubectl("-n", berthNamespace, "logs", "-l", ofIt, "--since=30s", "--tail=-1");
     };
-    const said = (text: string) => async () =>
-      (await logs("speaker")).includes(text) && (await logs("controller")).includes(text) ? true : undefined;
+    const bothLogged = (text: string) => async () =>
+      (await logs("speaker")).includes(text) && (await logs("controller")).includes(text);
     await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level=debug");
-    await lab.waitFor("both programs to switch to log level debug", said('"to":"debug"'));
-    await lab.waitFor("the speakers to log the candidate order", async () =>
-      (await logs("speaker")).includes("best first") ? true : undefined,
+    await lab.waitUntil("both programs to switch to log level debug", bothLogged('"to":"debug"'));
+    await lab.waitUntil("the speakers to log the candidate order", async () =>
+      (await logs("speaker")).includes("best first"),
     );
     await berth.kubectl("annotate", "node", "--all", "berth.dev/log-level-");
-    await lab.waitFor("both programs to switch to log level info", said('"to":"info"'));
+    await lab.waitUntil("both programs to switch to log level info", bothLogged('"to":"info"'));
   });
 
   test("a Service of another load balancer's class is left alone", async () => {
     const foreign = service("foreign", { namespace: ns, annotations, app: "web" }) as { spec: object };
     await berth.apply({ ...foreign, spec: { ...foreign.spec, loadBalancerClass: "example.com/other" } });
     await berth.apply(service("after", { namespace: ns, annotations, app: "web" }));
-    await berth.address("after", ns);
+    await tenant.address("after");
     const { metadata, status } = await berth.service("foreign", ns);
     expect(status).toEqual({ loadBalancer: {} });
     expect(metadata.finalizers).toBeUndefined();

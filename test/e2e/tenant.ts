@@ -2,22 +2,17 @@
 import type { Lab } from "../lab/lab.ts";
 import { Spawned } from "../lab/network/spawned.ts";
 import { type Berth, type ConditionObject, target } from "./berth.ts";
-import { backend, namespace, pool, type ServiceOptions, service } from "./manifests.ts";
+import { type BackendOptions, backend, type ServiceOptions, service } from "./manifests.ts";
 
 const ASSIGNED = "berth.dev/AddressAssigned";
 
-export interface PoolObject {
+interface PoolObject {
   readonly status?: {
     readonly assignedIPv4?: number;
     readonly availableIPv4?: number;
     readonly lastValidSpec?: object;
     readonly conditions?: readonly ConditionObject[];
   };
-}
-
-/** A pool with autoAssign off, which only Services that name it can use. */
-export function manualPool(name: string, addresses: readonly string[], spec: object = {}): object {
-  return pool(name, addresses, { autoAssign: false, ...spec });
 }
 
 export class Tenant {
@@ -33,17 +28,15 @@ export class Tenant {
     return this.berth.lab;
   }
 
-  /** Creates the namespace, with the pods "web" on n2 and "other" on n3. */
-  async build(): Promise<void> {
-    const { berth, ns } = this;
-    await berth.apply(namespace(ns), backend("web", ["n2"], ns), backend("other", ["n3"], ns));
-    for (const name of ["web", "other"]) await berth.rollout(name, ns);
+  /** Runs a pod of the lab's backend on each of the nodes, and waits until they are ready. */
+  async deploy(name: string, nodes: readonly string[], options?: BackendOptions): Promise<void> {
+    await this.berth.apply(backend(name, nodes, this.ns, options));
+    await this.berth.rollout(name, this.ns);
   }
 
-  /** Deletes everything that was created, and every pool in the lab. */
-  async clear(): Promise<void> {
-    await this.berth.deleteNamespace(this.ns);
-    await this.berth.kubectl("delete", "ippool", "--all", "--timeout=30s");
+  /** Deploys "web" on n2 and "other" on n3. */
+  async deployBackends(): Promise<void> {
+    await Promise.all([this.deploy("web", ["n2"]), this.deploy("other", ["n3"])]);
   }
 
   address(name: string): Promise<string> {
@@ -52,15 +45,6 @@ export class Tenant {
 
   addresses(name: string, count: number): Promise<readonly string[]> {
     return this.berth.addresses(name, count, this.ns);
-  }
-
-  /** Waits until each address has a holder, is announced and is reachable from the client. */
-  async expectReachable(...addresses: readonly string[]): Promise<void> {
-    const one = async (address: string): Promise<void> => {
-      await this.berth.holder(address);
-      await this.berth.waitUntilReachable("c1", target(address));
-    };
-    await Promise.all(addresses.map(one));
   }
 
   /** Returns a Service for the "web" pods that requests the pool `from`, if one is given. */
@@ -96,34 +80,19 @@ export class Tenant {
 
   /** Waits until the pool's condition contains `text` or, if that is undefined, is absent. */
   async waitForPoolCondition(name: string, type: string, text: string | undefined): Promise<void> {
-    const probe = async (): Promise<true | undefined> => {
+    const isReported = async () => {
       const found = (await this.poolObject(name)).status?.conditions?.find((one) => one.type === type);
-      const is = text === undefined ? found === undefined : `${found?.reason}: ${found?.message}`.includes(text);
-      return is ? true : undefined;
+      return text === undefined ? found === undefined : `${found?.reason}: ${found?.message}`.includes(text);
     };
-    await this.#lab.waitFor(`${type} of the pool ${name} to report ${text ?? "nothing"}`, probe, { timeoutMs: 20_000 });
-  }
-
-  async free(...addresses: readonly string[]): Promise<void> {
-    const probe = async (): Promise<true | undefined> =>
-      (await this.berth.vips()).some(({ spec }) => addresses.includes(spec.address)) ? undefined : true;
-    await this.#lab.waitFor(`${addresses.join(", ")} to be free`, probe);
+    const what = `${type} of the pool ${name} to report ${text ?? "nothing"}`;
+    await this.#lab.waitUntil(what, isReported, { timeoutMs: 20_000 });
   }
 
   /** Starts a watch that prints a line with the Service's addresses on every change. */
   watchAddresses(name: string): Spawned {
     const path = "{.status.loadBalancer.ingress[*].ip}{'\\n'}";
-    return new Spawned([
-      this.#lab.kubectlPath,
-      "-n",
-      this.ns,
-      "get",
-      "service",
-      name,
-      "--watch",
-      "-o",
-      `jsonpath=${path}`,
-    ]);
+    const args = ["-n", this.ns, "get", "service", name, "--watch", "-o", `jsonpath=${path}`];
+    return new Spawned([this.#lab.kubectlPath, ...args]);
   }
 
   /** Returns the nodes whose pods reply at this address and port. */

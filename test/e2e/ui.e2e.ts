@@ -2,45 +2,32 @@
  * Enables the web UI of a running cluster as the CLI suggests, opens it in a browser, and checks that it shows a move.
  */
 import { execFile } from "node:child_process";
-import { afterAll, beforeAll, test } from "@jest/globals";
+import { beforeAll, test } from "@jest/globals";
 import { Chromium } from "../controller/view/chromium.ts";
-import type { Lab } from "../lab/lab.ts";
 import { Spawned } from "../lab/network/spawned.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
+import { berthNamespace, cliPath } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "ui";
-const program = `${sourceDir}../../cli/main.ts`;
 
-let shared: SharedLab;
-let lab: Lab;
-let berth: Berth;
-let tenant: Tenant;
+const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let browser: Chromium | undefined;
 let forwarding: Spawned | undefined;
 
 beforeAll(async () => {
-  shared = await withLab();
-  lab = shared.lab;
-  berth = new Berth(lab);
-  tenant = new Tenant(berth, ns);
-  await berth.install();
-  await tenant.build();
+  await tenant.deployBackends();
   await berth.apply(manualPool("small", ["10.99.0.44/31"]), tenant.serviceManifest("web", "small"));
   browser = await Chromium.start();
 }, 900_000);
 
-afterAll(async () => {
+onCleanUp(async () => {
   await forwarding?.stop();
   await browser?.close();
   await berth.kubectl("-n", berthNamespace, "set", "env", "deployment/berth-controller", "BERTH_UI-");
-  await tenant.clear();
-  await shared.release();
-}, 240_000);
+});
 
-const args = (...more: readonly string[]): string[] => [program, "--kubeconfig", lab.kubeconfigPath, ...more];
+const args = (...more: readonly string[]): string[] => [cliPath, "--kubeconfig", lab.kubeconfigPath, ...more];
 
 function run(...more: readonly string[]): Promise<string> {
   return new Promise((resolve) => {

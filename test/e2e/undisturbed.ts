@@ -41,7 +41,7 @@ export async function expectNoDisruption(
   await berth.apply(service(name, { namespace: ns, annotations, app: "web" }));
   await berth.holder(await berth.address(name, ns, 60_000), undefined, 60_000);
   await berth.kubectl("-n", ns, "delete", "service", name, "--wait=true", "--timeout=60s");
-  const gone = async () => ((await berth.vips()).length === addresses.length ? true : undefined);
-  await lab.waitFor("the extra address to be free again", gone);
+  const gone = async () => (await berth.vips()).length === addresses.length;
+  await lab.waitUntil("the extra address to be free again", gone);
   expect(await berth.snapshot()).toEqual(before);
 }

@@ -1,39 +1,25 @@
-import { readFile } from "node:fs/promises";
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import { runOrThrow } from "../lab/host/run.ts";
-import type { Lab } from "../lab/lab.ts";
-import { sourceDir } from "../lab/paths.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { manualPool, Tenant } from "./tenant.ts";
-
 /** Tests that Berth can be uninstalled with one command at any time, as docs/install.md says. */
+import { readFile } from "node:fs/promises";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { runOrThrow } from "../lab/host/run.ts";
+import { sourceDir } from "../lab/paths.ts";
+import { berthNamespace, manifestPath, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool, namespace } from "./manifests.ts";
+import { Tenant } from "./tenant.ts";
 
-const NAMESPACES = ["leaving-shop", "leaving-blog"] as const;
 const POOL = manualPool("leaving", ["10.99.0.72-10.99.0.79"]);
 
 describe("removing Berth", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
-  let shop: Tenant;
-  let blog: Tenant;
+  const { lab, berth, tenant: shop, onCleanUp } = useTenant("leaving-shop");
+  const blog = new Tenant(berth, "leaving-blog");
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    [shop, blog] = [new Tenant(berth, NAMESPACES[0]), new Tenant(berth, NAMESPACES[1])];
-    await berth.install();
-    for (const tenant of [shop, blog]) await tenant.build();
-    await berth.apply(POOL);
+    await berth.apply(namespace(blog.ns), POOL);
+    await Promise.all([shop.deployBackends(), blog.deployBackends()]);
   }, 600_000);
 
-  afterAll(async () => {
-    await berth.install();
-    await shop.clear();
-    await shared.release();
-  }, 300_000);
+  onCleanUp(() => berth.install());
 
   /** Deletes the manifest's objects, waits until they are gone, and returns the seconds that took. */
   async function remove(): Promise<number> {
@@ -51,15 +37,13 @@ describe("removing Berth", () => {
     await Promise.all([shop, blog].flatMap((tenant) => ["a", "b", "c"].map((name) => tenant.address(name))));
     const gap = await shop.address("a");
     await shop.remove("a");
-    await shop.free(gap);
-    const had = async () => Promise.all(["b", "c"].map((name) => shop.address(name)));
-    const before = await had();
-    await shop.expectReachable(...before);
+    await berth.untilReleased(gap);
+    const currentAddresses = async () => Promise.all(["b", "c"].map((name) => shop.address(name)));
+    const before = await currentAddresses();
+    await berth.expectReachable(...before);
     const client = lab.connect("c1", target(before[0] ?? ""));
     await client.untilOk(20);
-    await berth.kubectl("-n", berthNamespace, "scale", "deployment/berth-controller", "--replicas=0");
-    const gone = async () => ((await berth.pods("controller")).length === 0 ? true : undefined);
-    await lab.waitFor("the controllers to be gone", gone);
+    await berth.stopControllers();
 
     expect(await remove()).toBeLessThan(60);
     await client.finish();
@@ -68,21 +52,21 @@ describe("removing Berth", () => {
 
     await berth.install();
     await berth.apply(POOL);
-    await shop.expectReachable(...before);
-    expect(await had()).toEqual(before);
+    await berth.expectReachable(...before);
+    expect(await currentAddresses()).toEqual(before);
   }, 400_000);
 
   test("when the speakers are removed first, Services report that there is none, and nothing waits for them", async () => {
     const before = await shop.address("b");
     await berth.kubectl("-n", berthNamespace, "delete", "daemonset/berth-speaker");
-    const told = async () =>
+    const findEvent = async () =>
       (await berth.events("b", "NoSpeaker", shop.ns)).find(({ message }) => message.startsWith(before));
-    await lab.waitFor("the event NoSpeaker", told, { timeoutMs: 90_000, everyMs: 1_000 });
+    await lab.waitFor("the event NoSpeaker", findEvent, { timeoutMs: 90_000, everyMs: 1_000 });
     await berth.kubectl("delete", "namespace", berthNamespace, "--timeout=60s");
     await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
     await berth.install();
     await berth.apply(POOL);
-    await shop.expectReachable(before);
+    await berth.expectReachable(before);
     expect(await shop.address("b")).toBe(before);
   }, 400_000);
 
@@ -96,7 +80,7 @@ describe("removing Berth", () => {
     expect(await berth.ingress("b", shop.ns)).toEqual([]);
     await berth.install();
     await berth.apply(POOL);
-    await shop.expectReachable(before);
+    await berth.expectReachable(before);
     expect(await shop.address("b")).toBe(before);
   }, 400_000);
 });

@@ -1,13 +1,12 @@
 /** Updates a cluster whose Services got their addresses from a released version. */
 import { readFile } from "node:fs/promises";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { beforeAll, expect, test } from "@jest/globals";
 import { imageName } from "../../scripts/image/names.ts";
 import { onlyOn } from "../bench/matrix/fixture.ts";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
 import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
-import { Berth, berthNamespace, manifestPath, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
+import { type Berth, berthNamespace, target } from "./berth.ts";
+import { useTenantWithoutBerth } from "./fixture.ts";
+import { backend, pool, service } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Creates the pool, which is named like the namespace, and its Services. Returns their addresses once they work. */
@@ -16,7 +15,6 @@ async function createServices(berth: Berth, ns: string, hasSelector: boolean): P
   const shares = { ...annotations, "berth.dev/sharing-key": "one" };
   const options = { namespace: ns, app: "web" } as const;
   await berth.apply(
-    namespace(ns),
     pool(ns, ["10.99.0.216/30", "fd99::214/126"], { autoAssign: false, ...(hasSelector && { l2: onlyOn("n2") }) }),
     backend("web", ["n2", "n3"], ns),
     service("both", { ...options, annotations, families: "RequireDualStack" }),
@@ -37,10 +35,7 @@ async function createServices(berth: Berth, ns: string, hasSelector: boolean): P
   ]);
   const addresses = [...new Set([...both, ...others])];
   expect(addresses).toHaveLength(4);
-  for (const address of addresses) {
-    await berth.holder(address);
-    await berth.waitUntilReachable("c1", target(address));
-  }
+  await berth.expectReachable(...addresses);
   return addresses;
 }
 
@@ -49,9 +44,7 @@ export function testUpdateFrom(commit: string): void {
   const hasSelector = commit !== RELEASED_COMMITS[0];
   const ns = `update-${commit}`;
   const annotations = { "berth.dev/pool": ns };
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth } = useTenantWithoutBerth(ns);
   let released: Release;
   let addresses: readonly string[];
 
@@ -65,22 +58,10 @@ export function testUpdateFrom(commit: string): void {
 
   beforeAll(async () => {
     released = await releasedBerth(commit);
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    // Remove what an earlier test left installed.
-    await berth.kubectl("delete", "-f", manifestPath, "--ignore-not-found", "--timeout=60s");
     await lab.loadImage(released.archivePath);
     await installReleased();
     addresses = await createServices(berth, ns, hasSelector);
   }, 1_500_000);
-
-  afterAll(async () => {
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", ns);
-    await berth.install();
-    await shared.release();
-  }, 400_000);
 
   test("causes no disruption, and leaves no finalizer on idle objects", async () => {
     await during("after-update", () => berth.install());
@@ -92,7 +73,7 @@ export function testUpdateFrom(commit: string): void {
   test("can be rolled back without disruption", async () => {
     await during("after-return", installReleased);
     // The released speaker on n3 may have inherited the label that hid its Lease, and must still be able to take over.
-    await berth.kubectl("patch", "ippool", ns, "--type=merge", "-p", JSON.stringify({ spec: { l2: onlyOn("n3") } }));
+    await berth.patchSpec(`ippool/${ns}`, { l2: onlyOn("n3") });
     for (const address of addresses) {
       await berth.holder(address, (node) => node === "n3");
       await berth.waitUntilReachable("c1", target(address));

@@ -1,13 +1,11 @@
-import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import type { Lab } from "../lab/lab.ts";
-import { type SharedLab, withLab } from "../lab/shared.ts";
-import { Berth, berthNamespace, target } from "./berth.ts";
-import { backend, namespace, pool, service } from "./manifests.ts";
-
 /** Tests the uplink check (docs/announcing.md) with real ICMP echoes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test } from "@jest/globals";
+import { berthNamespace, target } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { manualPool } from "./manifests.ts";
 
 const ns = "uplink";
-const annotations = { "berth.dev/pool": ns };
 /**
  * Drops the router's echo replies on the node. The lab's nodes reach the API server through the router, so its other
  * traffic must pass.
@@ -21,49 +19,28 @@ interface LeaseObject {
 }
 
 describe("the uplink check", () => {
-  let shared: SharedLab;
-  let lab: Lab;
-  let berth: Berth;
+  const { lab, berth, tenant, onCleanUp } = useTenant(ns);
   let address: string;
 
   beforeAll(async () => {
-    shared = await withLab();
-    lab = shared.lab;
-    berth = new Berth(lab);
-    await berth.install();
-    await setCheck("BERTH_UPLINK_CHECK=true");
-    await berth.apply(
-      namespace(ns),
-      pool(ns, ["10.99.0.214/32"], { autoAssign: false }),
-      backend("web", ["n2", "n3"], ns),
-      service("web", { namespace: ns, annotations }),
-    );
-    await berth.rollout("web", ns);
-    address = await berth.address("web", ns);
-    await berth.holder(address);
-    await berth.waitUntilReachable("c1", target(address));
+    await berth.setSpeakerEnv("BERTH_UPLINK_CHECK=true");
+    await berth.apply(manualPool(ns, ["10.99.0.214/32"]), tenant.serviceManifest("web", ns));
+    await tenant.deploy("web", ["n2", "n3"]);
+    address = await tenant.address("web");
+    await berth.expectReachable(address);
     for (const { name } of lab.nodes) {
-      const known = async () => ((await metric(name, "berth_speaker_uplinks_known")) === 1 ? true : undefined);
-      await lab.waitFor(`the gateway to reply to ${name}`, known, { timeoutMs: 30_000 });
+      const isKnown = async () => (await metric(name, "berth_speaker_uplinks_known")) === 1;
+      await lab.waitUntil(`the gateway to reply to ${name}`, isKnown);
     }
   }, 600_000);
 
-  afterAll(async () => {
-    for (const { name } of lab.nodes) await mend(name);
-    await berth.deleteNamespace(ns);
-    await berth.kubectl("delete", "ippool", ns);
-    await setCheck("BERTH_UPLINK_CHECK-");
-    await shared.release();
-  }, 240_000);
-
-  async function setCheck(variable: string): Promise<void> {
-    await berth.kubectl("-n", berthNamespace, "set", "env", "daemonset/berth-speaker", variable);
-    await berth.ready();
-  }
+  onCleanUp(async () => {
+    for (const { name } of lab.nodes) await restoreUplink(name);
+    await berth.setSpeakerEnv("BERTH_UPLINK_CHECK-");
+  });
 
   async function metric(node: string, name: string): Promise<number> {
-    const { stdout } = await lab.exec(node, [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
-    return Number(stdout.match(new RegExp(`^${name} (\\S+)$`, "m"))?.[1]);
+    return Number((await berth.speakerMetrics(node)).match(new RegExp(`^${name} (\\S+)$`, "m"))?.[1]);
   }
 
   async function gatewayOf(node: string): Promise<string> {
@@ -76,11 +53,11 @@ describe("the uplink check", () => {
     expect(await lab.exec(node, ["nft", RULES(gateway)])).toMatchObject({ code: 0, stderr: "" });
   }
 
-  async function mend(node: string): Promise<void> {
+  async function restoreUplink(node: string): Promise<void> {
     await lab.exec(node, ["nft", "delete", "table", "inet", "berth_test"]);
   }
 
-  async function lostBy(node: string): Promise<string | undefined> {
+  async function lostUplinks(node: string): Promise<string | undefined> {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-speaker-${node}`;
     return (await lab.get<LeaseObject>(path)).metadata.annotations?.["berth.dev/uplink-lost"];
   }
@@ -94,11 +71,11 @@ describe("the uplink check", () => {
     await client.untilOk(30);
     expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
     expect((await berth.vip(address)).status?.holder).toMatchObject({ node: after, reason: "hand-over-uplink-lost" });
-    expect(await lostBy(before)).toBe('["eth0"]');
+    expect(await lostUplinks(before)).toBe('["eth0"]');
     expect(await metric(before, "berth_speaker_uplink_lost_interfaces")).toBe(1);
-    await mend(before);
-    const found = async () => ((await lostBy(before)) === "[]" ? true : undefined);
-    await lab.waitFor("the uplink to recover", found, { timeoutMs: 60_000 });
+    await restoreUplink(before);
+    const found = async () => (await lostUplinks(before)) === "[]";
+    await lab.waitUntil("the uplink to recover", found, { timeoutMs: 60_000 });
     expect(await berth.holder(address)).toBe(after);
   });
 
@@ -106,12 +83,12 @@ describe("the uplink check", () => {
     const before = await berth.snapshot();
     await Promise.all(lab.nodes.map(({ name }) => breakUplink(name)));
     const all = async () => {
-      const lost = await Promise.all(lab.nodes.map(({ name }) => lostBy(name)));
-      return lost.every((one) => one === '["eth0"]') ? true : undefined;
+      const lost = await Promise.all(lab.nodes.map(({ name }) => lostUplinks(name)));
+      return lost.every((one) => one === '["eth0"]');
     };
-    await lab.waitFor("every uplink to be lost", all, { timeoutMs: 60_000 });
+    await lab.waitUntil("every uplink to be lost", all, { timeoutMs: 60_000 });
     // Longer than a holder waits before it hands over.
-    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    await sleep(8_000);
     expect(await berth.snapshot()).toEqual(before);
   });
 });

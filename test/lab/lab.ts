@@ -20,7 +20,16 @@ import {
   startProgram,
   stopProgram,
 } from "./host/programs.ts";
-import { inNamespace, type Output, type RunOptions, run, runOrThrow, waitFor } from "./host/run.ts";
+import {
+  eventually,
+  inNamespace,
+  type Output,
+  type RunOptions,
+  run,
+  runOrThrow,
+  waitFor,
+  waitUntil,
+} from "./host/run.ts";
 import {
   changeFaults,
   type Fault,
@@ -68,6 +77,8 @@ export class Lab {
   readonly kubectlPath = kubectlPath;
   readonly logDir = logDir;
   readonly waitFor = waitFor;
+  readonly waitUntil = waitUntil;
+  readonly eventually = eventually;
 
   constructor(state: LabState) {
     this.#state = state;

@@ -1,3 +1,4 @@
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { identify } from "./host/processes.ts";
 import { attach, type Lab, type StartLabOptions, startLab } from "./lab.ts";
 import { ownershipOf, readState } from "./state.ts";
@@ -20,10 +21,13 @@ function usable(environment: NodeJS.ProcessEnv): boolean {
   );
 }
 
-/**
- * The lab for a test file: the one this run has started already (jest --runInBand: one process for all files; its
- * global setup may have started it), the kept one when BERTH_LAB=keep, or a new one that belongs to this process.
- */
+/** Returns the lab that Jest's global setup has started in this process, or the kept one if BERTH_LAB=keep is set. */
+export function attachSharedLab(): Lab {
+  if (usable(process.env)) return attach();
+  throw new BerthError("not-found", "no lab is running for this test; run `make lab-up` and set BERTH_LAB=keep");
+}
+
+/** Returns the lab that `attachSharedLab` would, or else a new one that belongs to this process. */
 export async function withLab(options: StartLabOptions = {}): Promise<SharedLab> {
   if (usable(process.env)) {
     const lab = attach();

@@ -92,7 +92,7 @@ function patchSpec({ berth }: BgpFixture, object: string, spec: object): Promise
 }
 
 async function untilFrrShows({ lab, routers: [frr] }: BgpFixture, command: string, text: string): Promise<void> {
-  await lab.waitFor(`FRR to show ${text}`, async () => (await frr.router.command(command)).includes(text) || undefined);
+  await lab.waitUntil(`FRR to show ${text}`, async () => (await frr.router.command(command)).includes(text));
 }
 
 /** Adds a community to the pool's routes, and removes it. */
@@ -117,7 +117,7 @@ export async function editOtherPeer(fixture: BgpFixture): Promise<void> {
   for (const sourceInterface of ["eth0", null]) {
     const drops = bird.sessionDrops + fixture.lab.nodes.length;
     await patchSpec(fixture, "bgpp/bird", { sourceInterface });
-    await fixture.lab.waitFor("BIRD's sessions to be reset", () => bird.sessionDrops >= drops || undefined, {
+    await fixture.lab.waitUntil("BIRD's sessions to be reset", () => bird.sessionDrops >= drops, {
       timeoutMs: 90_000,
     });
     await fixture.untilConverged();

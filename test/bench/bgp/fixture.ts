@@ -105,8 +105,8 @@ export class BgpFixture {
     await this.berth.kubectl("-n", namespace, "rollout", "status", `daemonset/${daemonSet}`, "--timeout=180s");
     const path = `/api/v1/namespaces/${namespace}/pods?labelSelector=${encodeURIComponent(selector)}`;
     const hasOneEach = async () =>
-      (await this.lab.get<{ items: unknown[] }>(path)).items.length === this.lab.nodes.length || undefined;
-    await this.lab.waitFor("one speaker on each node", hasOneEach, { timeoutMs: 60_000, everyMs: 250 });
+      (await this.lab.get<{ items: unknown[] }>(path)).items.length === this.lab.nodes.length;
+    await this.lab.waitUntil("one speaker on each node", hasOneEach, { timeoutMs: 60_000, everyMs: 250 });
   }
 
   /** Returns the addresses of the Service "web", whose pod runs on n3. */

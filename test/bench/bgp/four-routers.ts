@@ -148,9 +148,8 @@ export class FourRouters {
         const routes = await router.routes();
         if (!isDeepStrictEqual({ ...routes }, expected)) throw new Error(`${kind} has ${JSON.stringify(routes)}`);
       }
-      return true;
     };
-    await lab.waitFor("all sessions and routes", check, { timeoutMs: TIMEOUT_MS, everyMs: 500 });
+    await lab.eventually("all sessions and routes", check, { timeoutMs: TIMEOUT_MS, everyMs: 500 });
   }
 
   /** Runs a change, and evaluates every change of the routers' routes meanwhile. */

@@ -53,9 +53,8 @@ class DeadNodeFixture {
   async clear(): Promise<void> {
     const berth = this.#berth;
     await berth.kubectl("-n", ns, "delete", "service,deployment", "--all", "--cascade=foreground");
-    const isFree = async () =>
-      (await berth.vips()).every(({ spec }) => spec.services[0]?.namespace !== ns) || undefined;
-    await berth.lab.waitFor("the addresses to be free", isFree, WAIT);
+    const isFree = async () => (await berth.vips()).every(({ spec }) => spec.services[0]?.namespace !== ns);
+    await berth.lab.waitUntil("the addresses to be free", isFree, WAIT);
     await berth.kubectl("delete", "--ignore-not-found", `ippool/${ns}`, `bgpp/${ns}`);
     await this.#router?.stop();
     if (this.#row.victim === "bgp") await removeRemoteSegment([berth.lab.host(ROUTER_HOSTS.frr)]);
@@ -75,9 +74,9 @@ class DeadNodeFixture {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases`;
     const haveRenewed = async () => {
       const { items } = await lab.get<{ items: { spec: { renewTime: string } }[] }>(path);
-      return items.every(({ spec }) => Date.parse(spec.renewTime) > this.#reconnectedAt + RELIST_MS) || undefined;
+      return items.every(({ spec }) => Date.parse(spec.renewTime) > this.#reconnectedAt + RELIST_MS);
     };
-    await lab.waitFor("every Lease to be renewed", haveRenewed, WAIT);
+    await lab.waitUntil("every Lease to be renewed", haveRenewed, WAIT);
   }
 
   async #move(address: string, node: string): Promise<void> {
@@ -97,9 +96,9 @@ class DeadNodeFixture {
     const isRouted = async () => {
       const routes = await router.router.routes();
       const hasNextHops = routes[cluster]?.length === lab.nodes.length && routes[local]?.length === 2;
-      return (hasNextHops && (await router.sessionsUp("bfd")) === lab.nodes.length) || undefined;
+      return hasNextHops && (await router.sessionsUp("bfd")) === lab.nodes.length;
     };
-    await lab.waitFor("the router to have every route and BFD session", isRouted, WAIT);
+    await lab.waitUntil("the router to have every route and BFD session", isRouted, WAIT);
   }
 
   async run(): Promise<DeadNodeResult> {

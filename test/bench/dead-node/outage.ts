@@ -61,8 +61,8 @@ function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: num
  */
 async function untilVictimServes(lab: Lab, { namespace, victim }: Outage<never>, client: ConnectClient) {
   const path = `/api/v1/namespaces/${namespace}/pods?labelSelector=app%3D${PAIR}&fieldSelector=spec.nodeName%3D${victim}`;
-  const isReady = async () => (await lab.get<{ items: PodObject[] }>(path)).items.some(isPodReady) || undefined;
-  await lab.waitFor(`the pod on ${victim} to be ready`, isReady, WAIT);
+  const isReady = async () => (await lab.get<{ items: PodObject[] }>(path)).items.some(isPodReady);
+  await lab.waitUntil(`the pod on ${victim} to be ready`, isReady, WAIT);
   const readyAt = Date.now();
   const served = () => client.results.find(({ node, startMs }) => node === victim && startMs >= readyAt)?.startMs;
   return lab.waitFor(`the pod on ${victim} to serve a request`, served, WAIT);

@@ -98,8 +98,8 @@ export async function stopApiAndFailOver(stage: MatrixFixture): Promise<Injected
   await sleep(60_000);
   await lab.startApiServer();
   // The new holders learn at their next Lease renewal that they can write.
-  const recorded = async (): Promise<true | undefined> => ((await stage.holders()).includes(VICTIM) ? undefined : true);
-  await lab.waitFor("the holder records of the addresses taken over in the meantime", recorded, {
+  const recorded = async () => !(await stage.holders()).includes(VICTIM);
+  await lab.waitUntil("the holder records of the addresses taken over in the meantime", recorded, {
     timeoutMs: 20_000,
     everyMs: 200,
   });

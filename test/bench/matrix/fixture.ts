@@ -112,9 +112,9 @@ export class MatrixFixture {
     const { lab } = this.berth;
     const areReady = async () => {
       const { items } = await lab.get<{ items: PodObject[] }>(`/api/v1/namespaces/${ns}/pods`);
-      return items.every(isPodReady) || undefined;
+      return items.every(isPodReady);
     };
-    await lab.waitFor("every pod to be ready", areReady, { timeoutMs: 120_000, everyMs: 250 });
+    await lab.waitUntil("every pod to be ready", areReady, { timeoutMs: 120_000, everyMs: 250 });
   }
 
   async clear(): Promise<void> {

@@ -43,8 +43,8 @@ export async function beginCycle({ berth, pool: name }: Cycle): Promise<void> {
  */
 export async function endCycle({ berth, pool: name }: Cycle, remaining: number): Promise<void> {
   await berth.kubectl("-n", ns, "delete", "service", "-l", "berth.dev/bench=burst", "--timeout=120s");
-  const free = async () => ((await berth.vips()).length === remaining ? true : undefined);
-  await berth.lab.waitFor("the addresses of the cycle to be free", free, { timeoutMs: 120_000, everyMs: 500 });
+  const free = async () => (await berth.vips()).length === remaining;
+  await berth.lab.waitUntil("the addresses of the cycle to be free", free, { timeoutMs: 120_000, everyMs: 500 });
   await berth.kubectl("delete", "ippool", name, "--timeout=60s");
 }
 

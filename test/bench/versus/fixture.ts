@@ -71,8 +71,8 @@ export class VersusFixture {
     const isQuiet = async () => {
       const before = cpuSeconds(this.apiServerPid);
       await sleep(1_000);
-      return cpuSeconds(this.apiServerPid) - before < QUIET_CORES || undefined;
+      return cpuSeconds(this.apiServerPid) - before < QUIET_CORES;
     };
-    await this.lab.waitFor("the API server to be idle", isQuiet, { timeoutMs: 180_000, everyMs: 1 });
+    await this.lab.waitUntil("the API server to be idle", isQuiet, { timeoutMs: 180_000, everyMs: 1 });
   }
 }

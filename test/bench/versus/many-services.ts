@@ -97,8 +97,8 @@ export async function measureManyServices(fixture: VersusFixture): Promise<Figur
   for (let run = 0; run < runs(1); run += 1) {
     created.push(await runStep(fixture, createAll));
     // This also shows that the later absence of replies is not a fault of the measurement.
-    const areAnswered = async () => (await countReplies(fixture)) === NAMES.length || undefined;
-    await fixture.lab.waitFor("an ARP reply for every address", areAnswered);
+    const areAnswered = async () => (await countReplies(fixture)) === NAMES.length;
+    await fixture.lab.waitUntil("an ARP reply for every address", areAnswered);
     deleted.push(await runStep(fixture, deleteAll));
   }
   return { create: summarise(created), delete: summarise(deleted) };

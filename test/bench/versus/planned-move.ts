@@ -20,8 +20,8 @@ export async function measurePlannedMove(fixture: VersusFixture): Promise<Figure
     const node = await announcingNode(fixture, address);
     const held = await HeldConnections.open(lab, "c1", [target(address, 9000)], CONNECTIONS);
     await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}=`);
-    const hasMoved = async () => (await announcingNode(fixture, address)) !== node || undefined;
-    await lab.waitFor(`${address} to leave ${node}`, hasMoved);
+    const hasMoved = async () => (await announcingNode(fixture, address)) !== node;
+    await lab.waitUntil(`${address} to leave ${node}`, hasMoved);
     const { ok = 0 } = await held.finish();
     await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}-`);
     return { "planned-move": { samples: [ok] } };

@@ -88,6 +88,13 @@ export function inNamespace(namespace: string, argv: readonly string[]): string[
   return ["nsenter", `--net=/var/run/netns/${namespace}`, "--", ...argv];
 }
 
+interface WaitOptions {
+  /** Defaults to 30,000. */
+  readonly timeoutMs?: number;
+  /** Defaults to 100. */
+  readonly everyMs?: number;
+}
+
 /**
  * Polls until `probe` returns a value other than undefined. On time-out, throws BerthError "api-timeout" with what it
  * waited for.
@@ -95,7 +102,7 @@ export function inNamespace(namespace: string, argv: readonly string[]): string[
 export async function waitFor<T>(
   what: string,
   probe: () => Promise<T | undefined> | T | undefined,
-  options: { readonly timeoutMs?: number; readonly everyMs?: number } = {},
+  options: WaitOptions = {},
 ): Promise<T> {
   const { timeoutMs = 30_000, everyMs = 100 } = options;
   const startedAt = performance.now();
@@ -111,4 +118,18 @@ export async function waitFor<T>(
   }
   const because = last === undefined ? "" : `; last: ${BerthError.from(last).message}`;
   throw new BerthError("api-timeout", `waited ${timeoutMs} ms for ${what}${because}`, { cause: last });
+}
+
+/** Like `waitFor`, until the condition is true. */
+export async function waitUntil(
+  what: string,
+  isTrue: () => Promise<boolean> | boolean,
+  options?: WaitOptions,
+): Promise<void> {
+  await waitFor(what, async () => (await isTrue()) || undefined, options);
+}
+
+/** Like `waitFor`, until `check` does not throw. The error after a time-out includes the last failed assertion. */
+export async function eventually(what: string, check: () => Promise<unknown>, options?: WaitOptions): Promise<void> {
+  await waitFor(what, () => check().then(() => true), options);
 }
