@@ -1,10 +1,4 @@
-/**
- * The reasons why an address moves, why a node stops announcing it, and why a node may not announce it.
- *
- * The holder is the node that announces an address, and the holder record (`VirtualIP.status.holder`) names it. A
- * candidate is a node that may become the holder, and a peer is any other node. A hand-over is a planned move by a
- * running holder. The failure detector probes the other nodes by ARP and NDP.
- */
+/** The reasons why an address moves, why a node stops announcing it, and why a node may not announce it. */
 import type { EndpointExclusion } from "../eligibility/endpoints.ts";
 import type { NodeExclusion } from "../eligibility/node.ts";
 
@@ -46,7 +40,7 @@ export const MOVE_REASONS = [
   "holder-released",
   /** The holder is no longer a candidate, and did not hand the address over. */
   "holder-not-candidate",
-  /** Released, because a host outside the cluster took the address while no node could announce it. */
+  /** Released, because a foreign host took the address while no node could announce it. */
   "address-in-use",
   "hand-over-shutdown",
   /** The holder handed over because it is no longer a candidate, or was labelled to be excluded from load balancers. */

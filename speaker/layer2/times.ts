@@ -1,14 +1,4 @@
-/**
- * The timeouts and delays, in milliseconds, of the election that chooses which node announces an address.
- *
- * - Holder: the node that announces the address. "The record" is `VirtualIP.status.holder`, which names it.
- * - Candidates: the nodes that may become the holder, best first. A node's rank is its position among them.
- * - Hand-over: a planned move from the holder to a successor. To withdraw is to stop announcing.
- * - Leaving: a node that is shutting down, and has marked its Lease to say so.
- * - Failure detector: probes the peers (other nodes) by ARP and NDP, and declares failed those that do not reply.
- * - Speaker: Berth's process on each node.
- * - Foreign host: a host outside the cluster.
- */
+/** The election's timeouts and delays, in milliseconds. */
 export const TIMES = {
   /**
    * In a hand-over the previous holder withdraws when it sees the successor announce, or after this time at the latest.
@@ -100,9 +90,9 @@ export const TIMES = {
   apiRetryMs: 500,
   apiRetryMaxMs: 5_000,
   /**
-   * How long the election waits for the result of a probe. The thread that sends probes reports a result for every one,
-   * so this timeout only guards against a lost report. It is long because probes are rate-limited: 1,000 addresses take
-   * 6 s. With a short timeout, a probe would expire before its turn and rejoin the back of the queue forever.
+   * How long the election waits for the result of a probe. The worker reports a result for every one, so this timeout
+   * only guards against a lost report. It is long because probes are rate-limited: 1,000 addresses take 6 s. With a
+   * short timeout, a probe would expire before its turn and rejoin the back of the queue forever.
    */
   probeTimeoutMs: 60_000,
   /** When a peer probes the address, the holder rereads the record, but at most once in this interval. */

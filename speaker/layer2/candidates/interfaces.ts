@@ -1,7 +1,7 @@
 /**
- * Decides which interfaces of a node can announce addresses (reply to ARP and NDP for them), and which of them suit a
- * given address. The speaker, Berth's process on each node, publishes the same interface info in its Lease, so that
- * other nodes know on which interface and with which MAC this node would announce.
+ * Decides which interfaces of a node can announce addresses, and which of them suit a given address. The speaker
+ * publishes the same interface info in its Lease, so that other nodes know on which interface and with which MAC this
+ * node would announce.
  */
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";
@@ -207,9 +207,9 @@ export function hasCarrier(interfaces: readonly InterfaceInfo[], name: string): 
 }
 
 /**
- * Whether an interface of this node and an interface of a peer (another node) are on the same L2 segment, going by
- * their subnets. If neither has a subnet, the pool must list interfaces by name, so we assume that the nodes are cabled
- * alike and compare names.
+ * Whether an interface of this node and an interface of a peer are on the same L2 segment, going by their subnets. If
+ * neither has a subnet, the pool must list interfaces by name, so this function assumes that the nodes are cabled alike
+ * and compares names.
  *
  * If nodes without subnets name their interfaces differently, this function wrongly returns false. That only costs
  * extra traffic. Nodes that know that they share a segment divide up the work of probing each other to detect failures.

@@ -1,7 +1,7 @@
 /**
- * Finds the virtual IPs for which this node's kernel replies to ARP or NDP by itself, because it has them as local
- * addresses. Normally the speakers (Berth's agents on the nodes) elect one node to reply for an address. A kernel
- * ignores that election, so the speakers cannot control where the traffic for these addresses goes.
+ * Finds the Service addresses for which this node's kernel replies to ARP or NDP by itself, because it has them as
+ * local addresses. A kernel ignores the election, so the speakers cannot control where the traffic for these addresses
+ * goes.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import { type IpRange, parseRange, rangeContains } from "../../../lib/address/range.ts";

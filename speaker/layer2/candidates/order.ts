@@ -1,11 +1,10 @@
 /**
- * Decides which nodes are candidates to be the holder of an address (the one node that announces it by ARP or NDP), and
- * ranks them. The functions are pure, so the same input gives the same order on every node. Each node runs a speaker
- * (Berth's agent), which publishes its state in a Lease. Each address has a VirtualIP object, which names its holder.
+ * Decides which nodes are candidates for an address, and ranks them. The functions are pure, so the same input gives
+ * the same order on every node.
  *
- * The order ignores how many addresses a node already holds, and only a user rebalances them. A fast failover needs
- * all nodes to agree on the order without communicating. They would not agree on the load, because it is counted from
- * the status of all VirtualIPs, which changes during a failover and reaches each node at a different time. A node that
+ * The order ignores how many addresses a node already holds, and only a user rebalances them. A fast failover needs all
+ * nodes to agree on the order without communicating. They would not agree on the load, because it is counted from the
+ * status of all VirtualIPs, which changes during a failover and reaches each node at a different time. A node that
  * comes back therefore holds few addresses until others fail. That only costs bandwidth, whereas a move breaks every
  * open connection. Users who want a particular node to be used can set the IPPool's `l2.preferred`.
  *

@@ -1,7 +1,6 @@
 /**
- * The placement of an address says which nodes may hold (announce) it, whether this node may, and on which interfaces.
- * placer.ts computes it from a snapshot of the API objects and the kernel's state. A speaker is Berth's agent on a
- * node.
+ * The placement of an address says which nodes may hold it, whether this node may, and on which interfaces. placer.ts
+ * computes it from a snapshot of the API objects and the kernel's state.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
@@ -78,7 +77,6 @@ export interface Eligibility {
   readonly unusable: "no-interface" | "no-carrier" | undefined;
 }
 
-/** `Ranking` adds `candidates`, the nodes that may hold the address. */
 export interface Placement extends Ranking {
   readonly ip: Ip;
   /** Lists all other nodes, sorted by name, each with the first rule that it fails. */
@@ -107,7 +105,6 @@ export function listClusterNodes(cluster: ClusterSnapshot, otherNodes: Iterable<
 }
 
 export function ownClusterNode(cluster: ClusterSnapshot): ClusterNode {
-  // `expired` means that a speaker's Lease was not renewed in time, and `leaving` that it is shutting down.
   const speaker: SpeakerStatus = {
     instance: cluster.instance,
     expired: false,

@@ -1,6 +1,5 @@
 /**
- * Computes the placements of addresses: which nodes may hold (announce) each, whether this node may, and on which
- * interfaces.
+ * Computes the placements of addresses (placement.ts).
  *
  * Addresses with the same pool rules and subnets form a group, for which the nodes are evaluated only once. Within a
  * group, the candidates differ only by the Services' endpoints and by the nodes whose kernel owns the address.
@@ -153,7 +152,7 @@ export class Placer {
 
 /**
  * The nodes that may be responsible for an address that no node can hold. One speaker must report why, and probe
- * whether a host outside the cluster uses the address.
+ * whether a foreign host uses the address.
  *
  * Rendezvous hashing picks that speaker from the live nodes that match the pool's selector and interfaces. If none
  * match, it picks from all live nodes. Speakers may disagree about which nodes are alive, so two may report. They write

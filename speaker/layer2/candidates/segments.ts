@@ -1,6 +1,6 @@
 /**
- * Groups this node's interfaces by L2 segment. Only one interface per segment may announce an address (reply to ARP and
- * NDP for it), or clients would learn two MACs for it.
+ * Groups this node's interfaces by L2 segment. Only one interface per segment may announce an address, or clients would
+ * learn two MACs for it.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import { type InterfaceInfo, isInConnectedSubnet, type NodeInterface } from "./interfaces.ts";

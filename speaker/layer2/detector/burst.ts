@@ -1,14 +1,6 @@
 /**
- * Probe bursts of the failure detector, which checks with ARP and NDP that other nodes (targets) still reply for the
- * Service addresses (VIPs) that they announce. A burst probes one target every 10 ms, until it replies or sixteen
- * probes in a row are lost. The target is then declared failed, which is called a verdict.
- *
- * Each target is probed continuously by three nodes, its watchers. A watcher starts a burst when a probe is lost. It
- * sends the fifth probe of the burst as a broadcast, called the alarm. Nodes that receive the alarm start their own
- * burst to the same target.
- *
- * A burst also probes the target's own node address, and witnesses: other hosts whose replies show that this node is
- * still connected.
+ * A burst probes one target every 10 ms, until it replies or sixteen probes in a row are lost. A watcher broadcasts the
+ * fifth probe as the alarm. A burst also probes the target's node address, and the witnesses.
  */
 import {
   ALARM_PROBE_NUMBER,
@@ -26,13 +18,12 @@ import {
 import type { DetectorEffect } from "./types.ts";
 import { selectWitnesses } from "./witnesses.ts";
 
-/** What is needed to update one target in one step (one call) of the detector's state machine. */
+/** What is needed to update one target in one step of the detector. */
 export interface TargetContext {
   readonly target: MutableTarget;
   readonly now: number;
   /** This step ran later than scheduled, so replies may have waited in the receive queue. */
   readonly isLate: boolean;
-  /** The probes to send and the reports to make. The caller carries them out after the step. */
   readonly effects: DetectorEffect[];
   /** All targets, as they were before this step. */
   readonly targets: ReadonlyMap<string, Target>;
@@ -100,8 +91,7 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Whether this node may broadcast probes for the target. Only the target's three watchers may, and `plan.watched` means
- * that this node is one of them.
+ * Whether this node may broadcast probes for the target. Only its three watchers may.
  *
  * Unicast probes are lost if a switch has learned the target's MAC on the wrong port. A broadcast still reaches the
  * target, and the switch relearns the port from the reply. The watchers' broadcasts are enough for that. If every node
@@ -159,8 +149,8 @@ export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", a
   if (kind === "node") target.burst = { ...burst, nodeReplied: true };
   else if (address === burst.suspect) target.burst = undefined;
   else if (!burst.isSuspectOnly) {
-    // The target replied for another VIP, so its speaker (the process that announces VIPs) is alive. From now on probe
-    // only the VIP that started the burst, and do not count the other VIPs' losses.
+    // The target replied for another VIP, so its speaker is alive. From now on probe only the VIP that started the
+    // burst, and do not count the other VIPs' losses.
     target.burst = { ...burst, isSuspectOnly: true, lost: 1, sent: Math.max(burst.sent, ALARM_PROBE_NUMBER) };
   }
 }

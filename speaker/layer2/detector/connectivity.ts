@@ -1,10 +1,10 @@
 /**
- * Tracks whether any host replies to this node on each interface. An interface on which none does is "isolated". To a
+ * Tracks whether any host replies to this node on each interface. An interface on which none does is isolated. To a
  * node whose switch port is dead all other nodes look dead, and it must not take over their addresses.
  *
- * The evidence comes from the failure detector, which sends a unicast ARP or NDP probe to every target (another node or
- * the gateway) every few seconds. A reply proves that the link works in both directions. A node therefore notices a
- * dead port even if it announces no address and no other node probes it.
+ * The evidence comes from the failure detector, which sends a unicast ARP or NDP probe to every target every few
+ * seconds. A reply proves that the link works in both directions. A node therefore notices a dead port even if it
+ * announces no address and no other node probes it.
  *
  * Two alternatives were rejected. Extra probes to three hosts every two seconds would notice a dead port three seconds
  * sooner, but would add traffic that needs its own rate limit. Probing only the gateway is not enough: many segments
@@ -78,8 +78,8 @@ export function recordLosses(
 }
 
 /**
- * Whether enough probes were lost to targets that ought to reply. These are the gateway and the nodes whose Berth agent
- * is renewing its Lease, and their `countsForQuorum` is set. A target must also have an address of its own to probe.
+ * Whether enough probes were lost to targets that ought to reply. These are the voters that have an address of their
+ * own to probe.
  *
  * A target does not count if it seems to be switched off. That is assumed if other hosts on the interface went on
  * replying for a minute or more after the target's last reply. The current time plays no part, or every target would
@@ -130,10 +130,7 @@ export function retainInterfaces(connectivity: ConnectivityMap, interfaces: read
   return new Map([...connectivity].filter(([interfaceName]) => interfaces.includes(interfaceName)));
 }
 
-/**
- * The report for the main thread, if the interface's connectivity has changed. In this "hearing" report, `hears` is
- * whether any host replies and `quietMs` is the time since the last reply.
- */
+/** The report for the main thread, if the interface's connectivity has changed. */
 export function connectivityEffects(
   before: ConnectivityMap,
   after: ConnectivityMap,

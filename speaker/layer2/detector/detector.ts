@@ -1,15 +1,18 @@
 /**
- * The failure detector, a pure state machine that runs in a worker thread. Each step takes one input and returns
- * effects: probes to send and reports for the main thread.
+ * The failure detector, a pure state machine that runs in the worker. Each step takes one input and returns effects:
+ * probes to send and reports for the main thread. Times are monotonic milliseconds. This folder uses these terms:
  *
- * - Targets are the peer nodes and the gateway, which are probed with ARP and NDP. The main thread lists them in the
- *   "watch plan", where the gateway's `node` is "".
- * - A VIP is a Service address. The target that announces it is its holder, whose speaker process replies for it.
- * - Three nodes, a target's watchers, probe it continuously. A lost probe starts a burst of rapid probes. One of these
- *   is broadcast as an alarm, which makes the other nodes run a burst too.
- * - If the whole burst is lost, the detector reports a verdict: `gone` (nothing replies), `silent` (only the target's
- *   kernel replies) or `addresses` (only some VIPs get no reply).
- * - Witnesses are other hosts, probed during a burst to show that this node itself is still connected.
+ * - Targets are the peers and the gateway, which are probed with ARP and NDP. The main thread lists them in the watch
+ *   plan, where the gateway's `node` is "".
+ * - A target's VIPs are the Service addresses that it holds. Its speaker replies for those, and its kernel for its node
+ *   address.
+ * - Three nodes, a target's watchers, probe it continuously (monitor.ts). Other nodes only send it occasional
+ *   keepalives.
+ * - A lost probe starts a burst of rapid probes (burst.ts). One of these is broadcast as an alarm, which makes the
+ *   other nodes run a burst too.
+ * - If the whole burst is lost, the detector reports a verdict (verdict.ts).
+ * - Witnesses are other hosts, probed during a burst to show that this node itself is still connected (witnesses.ts).
+ *   Those that count towards a majority are voters.
  *
  * The main thread decides which node takes the VIPs over. Deciding that in advance and acting on it in the worker would
  * save a millisecond, but the two threads could then disagree. The cost is that a stalled main thread delays a takeover
@@ -97,10 +100,7 @@ export function createDetector(): DetectorState {
   return { targets: new Map(), connectivity: new Map(), dueMs: Number.POSITIVE_INFINITY };
 }
 
-/**
- * `now` is in monotonic milliseconds. In each iteration of the worker's loop, pass the received replies and alarms
- * (input "heard") before the "tick". Input "gap" means that received frames may have been missed.
- */
+/** In each iteration of the worker's loop, pass the received replies and alarms (input "heard") before the "tick". */
 export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
   const effects: DetectorEffect[] = [];
   const isLate = now - state.dueMs > STALL_THRESHOLD_MS;
@@ -186,9 +186,6 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     hasKernelReplied: false,
     lossStreak: { count: 0, sinceMs: now },
     nextVipIndex: 0,
-    /**
-     * When the next VIP probe is due. `keepaliveAt` is the same for the keepalive, a less frequent probe of any target.
-     */
     dueAt: Number.POSITIVE_INFINITY,
     keepaliveAt: now + phase * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
     pending: [],
@@ -196,11 +193,9 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     lastBurstMs: Number.NEGATIVE_INFINITY,
     lastRecoveryMs: Number.NEGATIVE_INFINITY,
     verdict: undefined,
-    /** The last verdict that was sent to the main thread. */
     reported: undefined,
     rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
   };
-  // The target's VIPs, without IPv6 ones if either node lacks the link-local address needed to probe them.
   target.vips = probeableVips(target);
   return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
 }
@@ -217,7 +212,6 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     ...planned,
     vips,
     nextVipIndex: vips.length === 0 ? 0 : before.nextVipIndex % vips.length,
-    /** A burst's `suspect` is the VIP whose lost probe started it. */
     burst: before.burst !== undefined && vips.includes(before.burst.suspect) ? before.burst : undefined,
     verdict: remainingVerdict(before.verdict, vips, plan),
     /**
@@ -325,7 +319,6 @@ function onAlarm(step: StepContext, alarm: Alarm): void {
     if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
     const isBusy = target.burst !== undefined || target.verdict !== undefined;
     if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
-    // `true` marks the burst as started by an alarm.
     modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
   }
 }

@@ -1,17 +1,8 @@
 /**
- * The failure detector's monitoring of one target: a peer node or gateway that it probes with ARP or NDP. A "vip" probe
- * is for a Service address (VIP), which the target's speaker process replies to. A "node" probe is for the target's own
- * address, which its kernel replies to.
+ * Monitors one target. A healthy target is probed every 100 ms, a lost probe starts a burst, and sixteen consecutive
+ * losses lead to a verdict.
  *
- * A healthy target is probed every 100 ms. A lost probe starts a burst of rapid probes. Sixteen consecutive losses lead
- * to one of three verdicts: `gone` (nothing replies), `silent` (only the kernel replies) or `addresses` (only some VIPs
- * get no reply). The detector reports a verdict repeatedly while it lasts.
- *
- * A burst's `suspect` is the VIP that started it. Once the target replies for another VIP, only the suspect is probed
- * (`isSuspectOnly`). A target's `reported` is the last verdict reported, which is kept until its recovery is reported.
- *
- * The functions modify a copy of the target, and append effects (probes to send, reports to make) to the context.
- * `context.isLate` means that this thread has just been stalled.
+ * The functions modify a copy of the target, and append effects to the context.
  */
 import { advanceBurst, applyReplyToBurst, burstWakeAt, sendProbe, startBurst, type TargetContext } from "./burst.ts";
 import {
@@ -47,7 +38,7 @@ import {
 
 /** A gateway's recovery is reported at most once in this interval. */
 const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
-/** A keepalive is an occasional "node" probe that every target gets. At most ten are sent per second in total. */
+/** At most ten keepalives are sent per second in total. */
 const KEEPALIVE_SPACING_MS = 100;
 /** A node that has been gone for longer than this is assumed to be switched off rather than paused. */
 const PAUSE_MAX_MS = 600_000;
@@ -81,12 +72,10 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
-  // Takes the target's VIPs in turn. The callback says which to skip: none.
   const address = nextVip(target, () => false);
   // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
   // fallen behind, schedule from now.
   target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
-  // `false` makes the probe unicast.
   if (address !== undefined) sendProbe(context, "vip", address, false);
 }
 
@@ -111,7 +100,7 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
   if (!target.vips.includes(address) || !canBeDeclaredFailed(target)) return;
   // If the target has never replied for any VIP, the network may be filtering replies for VIPs, and this loss proves
   // nothing. Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are
-  // lost. `false` means that the burst was not prompted by another node.
+  // lost.
   if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
   else context.nodesToProbe.push(target.key);
 }
@@ -148,7 +137,7 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
   if (target.verdict?.isStale === true) recheckAfterStall(target, target.verdict, now);
   let verdict = target.verdict;
   if (verdict === undefined) return;
-  // `nodeLost` counts consecutive lost "node" probes. Enough of them mean that the kernel has stopped replying too.
+  // The kernel has stopped replying too.
   if (verdict.kind === "silent" && verdict.nodeLost >= LOSSES_FOR_VERDICT && canProbeNodeAddress(target)) {
     verdict = { ...verdict, kind: "gone" };
     reportVerdict(context, verdict);
@@ -174,8 +163,6 @@ export function onReply(context: TargetContext, address: string): void {
   if (probe === undefined) return;
   const { node, reportedUsGone } = target.plan;
   if ((isFirst && node !== "") || reportedUsGone)
-    // "met" tells this node's main thread that the peer is reachable. It is emitted on the peer's first reply, and on a
-    // reply from a peer that has declared this node gone.
     context.effects.push({ type: "met", node, interface: target.segment.interface });
   if (address === nodeAddress(target)) noteKernelReply(target, now);
   else if (probe.kind === "vip") target.hasSpeakerReplied = true;

@@ -1,16 +1,4 @@
-/**
- * The failure detector's state for one target (a peer node or gateway that it probes with ARP or NDP), and basic
- * operations on it. The detector runs in a worker thread and reports to the main thread, which decides which addresses
- * to take over. Times are monotonic milliseconds.
- *
- * - A VIP is a Service address that the target announces. On the target, Berth's speaker process replies to probes for
- *   VIPs, and the kernel replies to probes for the node's own address.
- * - A target's watchers are the three nodes that probe it continuously.
- * - A burst is a run of rapid probes that follows a lost probe. It also probes witnesses: other hosts whose replies
- *   show that this node is still connected.
- * - A verdict is the finding that the target is unresponsive: `gone` (nothing replies), `silent` (only its kernel
- *   replies) or `addresses` (only some VIPs get no reply).
- */
+/** The failure detector's state for one target, and basic operations on it. */
 import type { DetectorProbe, ProbeKind, SegmentPlan, TargetPlan, VerdictKind } from "./types.ts";
 
 /**
@@ -117,7 +105,7 @@ export interface ReportedVerdict {
 
 export interface Target {
   readonly key: string;
-  /** What the main thread knows about the target: its name, MAC and addresses. `plan.node` is "" for a gateway. */
+  /** What the main thread knows about the target. */
   readonly plan: TargetPlan;
   /**
    * The local interface through which the target is probed, with this node's IPv4 and IPv6 link-local address on it.

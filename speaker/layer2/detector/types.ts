@@ -1,18 +1,8 @@
-/**
- * Types of the failure detector: what it watches, the probes that it sends and the verdicts that it reaches.
- *
- * A target is a host that the detector probes: another node or the gateway. A VIP is a Service address that a target
- * announces through its speaker, the Berth process on each node. A lost probe starts a burst: a run of rapid probes
- * that ends with a reply or a verdict.
- *
- * The detector is a pure state machine, `(state, input, now) → {state, effects, wakeAt}`. Effects are the probes and
- * reports that the caller must send. Times are monotonic milliseconds.
- */
+/** The failure detector's inputs and effects. detector.ts has the overview. */
 
 /**
- * The hosts that this node probes, derived from the speakers' Leases and from the VirtualIP objects, which say which
- * node announces each address. A new plan replaces the old one, but what the detector has learned about each target is
- * kept.
+ * The hosts that this node probes, derived from the speakers' Leases and the holder records. A new plan replaces the
+ * old one, but what the detector has learned about each target is kept.
  */
 export interface WatchPlan {
   /** One for each local interface that carries VIPs. Bounded by the node's interfaces. */
@@ -57,8 +47,9 @@ export interface TargetPlan {
    */
   readonly probesNodeAddress?: boolean;
   /**
-   * The target counts when deciding which side of a network partition is the majority. True for a gateway and for a
-   * node whose speaker's Lease has not expired, so that nodes that are switched off cannot block a takeover.
+   * The target counts when deciding which side of a network partition is the majority, and is relied on to watch other
+   * nodes. True for a gateway and for a node whose speaker's Lease has not expired, so that nodes that are switched off
+   * cannot block a takeover.
    */
   readonly countsForQuorum: boolean;
   /**
@@ -106,7 +97,7 @@ export interface Alarm {
 
 export type DetectorInput =
   | { readonly type: "plan"; readonly plan: WatchPlan }
-  /** The replies and alarms received in one iteration of the worker thread's loop. Comes before `tick`. */
+  /** The replies and alarms received in one iteration of the worker's loop. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly DetectorReply[]; readonly alarms: readonly Alarm[] }
   /**
    * This node may have missed incoming frames, because a receive queue overflowed or because this process stalled.
@@ -141,21 +132,14 @@ export interface Verdict {
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**
-   * This node plus the probed hosts that count for the quorum and replied in time. If `seen` is a small part of
-   * `stations`, this node is itself cut off, or on the minority side of a partition.
+   * This node plus the probed voters that replied in time. If `seen` is a small part of `stations`, this node is itself
+   * cut off, or on the minority side of a partition.
    */
   readonly seen: number;
-  /**
-   * The total that `seen` is compared with: this node, the unresponsive target, and all probed hosts that count for the
-   * quorum.
-   */
+  /** This node, the unresponsive target, and all probed voters. */
   readonly stations: number;
-  /**
-   * The number of hosts that replied but do not count for the quorum, and so are not included in `seen`. They only
-   * prove that this node has connectivity.
-   */
+  /** The other hosts that replied. They only prove that this node has connectivity. */
   readonly beside: number;
-  /** The time since the target's last reply. */
   readonly quietMs: number;
 }
 
@@ -172,10 +156,7 @@ export type DetectorEffect =
    * taken the VIP over. The effect passes its reply on to the caller.
    */
   | ({ readonly type: "heard"; readonly how: "instead" } & DetectorReply)
-  /**
-   * Reports the interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since
-   * the last reply. Reported on the first reply and on each change.
-   */
+  /** Whether any host replies on the interface. Reported on the first reply and on each change. */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
   /**
    * A peer replied for the first time, or replied after declaring this node gone. This proves that both are on the same

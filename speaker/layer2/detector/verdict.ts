@@ -1,14 +1,6 @@
 /**
- * The failure detector probes other nodes, called targets. This file handles a target that did not reply to a burst of
- * rapid probes. The detector's finding is called a verdict, and has one of three kinds:
- * - `gone`: nothing replies.
- * - `silent`: the node's kernel replies, but its speaker process does not reply for its Service addresses (VIPs).
- * - `addresses`: only some of its VIPs get no reply.
- *
- * Three nodes, the target's watchers, probe it continuously. They keep reporting their verdict until the target
- * replies. Other nodes probe the target only after an alarm, which is a broadcast probe from a watcher. They report
- * their verdict once. A node also probes other hosts, called witnesses, to check that it is still connected itself.
- * Each report says how many witnesses replied.
+ * Handles a target that did not reply to a burst. Its watchers keep reporting their verdict until it replies. Other
+ * nodes probe it only after an alarm, and report their verdict once. Each report says how many witnesses replied.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { applyReplyToBurst, sendProbe, type TargetContext } from "./burst.ts";
@@ -27,8 +19,8 @@ import type { VerdictKind } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
 /**
- * The detector runs in a worker thread and reports verdicts to the main thread, which acts on each report for this
- * long. If this node is not a watcher of the target, the detector also drops the verdict after this time.
+ * The main thread acts on each report of a verdict for this long. If this node is not a watcher of the target, the
+ * detector also drops the verdict after this time.
  */
 const VERDICT_TTL_MS = 3_000;
 /**
@@ -58,10 +50,8 @@ export function declareFailed(
     witnessesProbedMs: burst.startedMs,
     reportAt: Number.POSITIVE_INFINITY,
     untilMs: isWatcher ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
-    /** Consecutive lost probes for the node's own address. Enough of them turn `silent` into `gone`. */
     nodeLost: 0,
     alarmAt: now + REPEAT_INTERVAL_MS,
-    /** Set after this process has stalled, since the target may have recovered unnoticed. */
     isStale: false,
   };
   if (isWatcher) target.dueAt = now;
@@ -74,7 +64,6 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   const { target, now } = context;
   const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
   const { kind, addresses } = verdict;
-  // The time since the target's last reply.
   const quietMs = now - (target.lastReplyMs ?? now);
   const isWatcher = target.plan.watched;
   const report = {
@@ -88,10 +77,6 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   };
   context.effects.push({
     type: "verdict",
-    /**
-     * If the target's kernel cannot be probed, a failed speaker looks the same as a broken link. `silent` may then also
-     * mean that the target or this node is disconnected.
-     */
     verdict: canProbeNodeAddress(target) ? report : { ...report, isKernelUnknown: true },
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
@@ -116,12 +101,10 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
     return;
   }
   target.dueAt = now + STEADY_INTERVAL_MS;
-  // Takes the target's VIPs in turn. The callback says which to skip: none.
   const address = nextVip(target, () => false);
   const isAlarm = target.plan.watched && verdict.kind !== "addresses" && now >= verdict.alarmAt;
   if (isAlarm && target.verdict !== undefined)
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
-  // The last argument of `sendProbe` says whether to broadcast the probe.
   if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
   if (verdict.kind === "addresses") {
     // Probe a failed VIP as well. Taking all VIPs in turn may not reach it again before it is taken over.
@@ -183,8 +166,8 @@ export function applyReplyToVerdict(
 
 /**
  * Whether a reply ends the verdict that was last reported to the main thread. When the target's list of VIPs changes,
- * the detector may drop a verdict without telling the main thread, since those addresses may still be unresponsive. The
- * main thread then still acts on it, and must be told if the target replies.
+ * the detector may drop a verdict without a report, since those addresses may still be unresponsive. The main thread
+ * then still acts on it, and needs a report if the target replies.
  */
 export function endsReportedVerdict(
   { reported }: Target,
@@ -197,7 +180,7 @@ export function endsReportedVerdict(
   return reported.kind === "gone" || probeKind === "vip";
 }
 
-/** Ends the verdict and tells the main thread that the target is "back", that is, replying again. */
+/** Ends the verdict and reports that the target is replying again. */
 export function reportRecovery(context: TargetContext): void {
   const { target, now } = context;
   if (target.verdict !== undefined) clearVerdict(target, now);

@@ -1,12 +1,11 @@
 /**
- * Chooses and counts witnesses for the failure detector. When a probed host (a target) stops replying, it becomes the
- * suspect, and other hosts on the segment are probed as witnesses. Their replies prove that this node's own port works,
- * and show whether it is on the majority side of a network partition. A target's `plan` describes the host (`plan.node`
- * is "" for a gateway), and its `segment` describes the local interface through which it is probed.
+ * Chooses and counts witnesses. When a target stops replying, it becomes the suspect, and other hosts on the segment
+ * are probed as witnesses. Their replies prove that this node's own port works, and show whether it is on the majority
+ * side of a network partition.
  *
- * The majority is taken among the hosts that count for the quorum: gateways, and nodes whose Lease (the heartbeat of
- * Berth's agent on the node) has not expired. Both sides of a partition see the same Leases. If only hosts that reply
- * were counted, each side would forget the other and find itself in the majority.
+ * The majority is taken among the voters: gateways, and nodes whose Lease has not expired. Both sides of a partition
+ * see the same Leases. If only hosts that reply were counted, each side would forget the other and find itself in the
+ * majority.
  *
  * A gateway has no Lease, so one side may count it while the other does not. That is safe, because both sides can see a
  * majority only if they disagree about at least two hosts:
@@ -43,9 +42,8 @@ const NODES_PER_GROUP = 60;
 export const ASSUME_OFF_AFTER_MS = 60_000;
 
 /**
- * Returns the keys of the witnesses: gateways, then nodes that count for the quorum, then other nodes. A sample is
- * taken in hash order. Only hosts that have replied before qualify, since a missing reply from any other proves
- * nothing.
+ * Returns the keys of the witnesses: gateways, then the other voters, then other nodes. A sample is taken in hash
+ * order. Only hosts that have replied before qualify, since a missing reply from any other proves nothing.
  */
 export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: Target): readonly string[] {
   const others: Target[] = [];
@@ -71,9 +69,8 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
 }
 
 /**
- * Whether this node can expect replies from the target. It can if the target has an IP address of its own to probe.
- * Otherwise the replies must come from the Service addresses that the target announces (`vips`). This node must then be
- * probing those continuously (`watched`), and must have had a reply (`hasSpeakerReplied`).
+ * Whether this node can expect replies from the target. It can if the target has a node address to probe. Otherwise the
+ * replies must come from its VIPs. This node must then be probing those continuously, and must have had a reply.
  */
 function isExpectedToReply(target: Target): boolean {
   return canProbeNodeAddress(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
@@ -82,19 +79,14 @@ function isExpectedToReply(target: Target): boolean {
 /**
  * The group that this node belongs to, by a hash of the suspect's key and this node's addresses on the segment. Each
  * group takes the next MAX_WITNESSES hosts as its sample. That is fewer than NODES_PER_GROUP, so with several groups
- * the hosts that count for the quorum fill every sample.
+ * voters fill every sample.
  */
 function groupIndex({ key, segment }: Target, quorumNodeCount: number): number {
   const groupCount = Math.max(1, Math.floor(quorumNodeCount / NODES_PER_GROUP));
   return rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) % groupCount;
 }
 
-/**
- * Counts the witnesses that have replied since `sinceMs`, for the verdict (the detector's finding about the suspect).
- * - `seen`: those that count for the quorum and replied, plus this node.
- * - `stations`: all that count for the quorum, plus this node and the suspect.
- * - `beside`: those that replied but do not count for the quorum.
- */
+/** Counts the witnesses that have replied since `sinceMs`. */
 export function countWitnessReplies(
   targets: ReadonlyMap<string, Target>,
   suspect: Target,

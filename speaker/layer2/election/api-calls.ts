@@ -1,11 +1,4 @@
-/**
- * The API calls of the election that chooses an address's holder (the node that announces it): reading the VirtualIP,
- * and writing its holder record (`status.holder`) by compare-and-set. The record's epoch is a counter that rises with
- * every write. Calls are emitted as effects, which the caller of the election carries out.
- *
- * `context.state` belongs to one address, and its `task` is the operation in progress. `context.view` is the node-wide
- * state, in which `stalledMs` is the time at which this process last noticed that it had been paused.
- */
+/** The election's API calls, emitted as effects: reading the VirtualIP, and writing its record by compare-and-set. */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../candidates/order.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -16,8 +9,7 @@ import type { ReadReason } from "./state.ts";
 
 /**
  * Schedules a GET of the VirtualIP. If one is already pending, the more important of the two reasons is kept. The most
- * important is `after-withdrawal`: this node has stopped announcing and waits for the response. Next comes
- * `peer-announced`: another node has announced the address.
+ * important is `after-withdrawal`, then `peer-announced`.
  */
 export function requestRead(context: ElectionContext, reason: ReadReason): void {
   const { state } = context;
@@ -48,13 +40,12 @@ export function nextEpoch(context: ElectionContext): number {
   return Math.max(context.state.record?.epoch ?? 0, context.state.highestEpoch) + 1;
 }
 
-/** `instance` is the ID of the Berth process on that node. */
 type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "from">;
 
 /**
  * Emits a compare-and-set that replaces the holder record with `holder`. Returns false if the API server is
- * unavailable, a write is in flight, or the retry delay has not passed. In the last case, `isDueElseWake` schedules the
- * election to run again when the delay ends.
+ * unavailable, a write is in flight, or the retry delay has not passed. In the last case, the election runs again when
+ * the delay ends.
  */
 export function writeRecord(
   context: ElectionContext,
@@ -74,7 +65,6 @@ export function writeRecord(
     uid: state.uid,
     fromEpoch: state.record?.epoch,
     resourceVersion: state.resourceVersion,
-    /** The patch must create `status` if the object has none yet. */
     hasNoStatus: state.conditions.length === 0,
     holder: { ...holder, epoch, reason },
   });
@@ -88,9 +78,9 @@ export function claimAddress(context: ElectionContext, iface: LocalInterface, re
 }
 
 /**
- * Hands the address over (a planned move) by writing the successor into the record. If this node is still announcing,
- * it puts its own name in the record's `from` field, which tells the successor that both will announce for a moment.
- * Two nodes are not meant to announce together at any other time.
+ * Hands the address over by writing the successor into the record. If this node is still announcing, it puts its own
+ * name in the record's `from` field, which shows the successor that both will announce for a moment. Two nodes are not
+ * meant to announce together at any other time.
  */
 export function handOverTo(context: ElectionContext, successor: Candidate, reason: MoveReason): boolean {
   const from = context.state.announcing === undefined ? "" : context.view.node;
@@ -115,8 +105,8 @@ export function releaseAddress(context: ElectionContext, reason: MoveReason): bo
 }
 
 /**
- * Sends the pending read as soon as possible. If a peer (another node) is announcing the same address, limits how long
- * this node keeps announcing while it waits for the response.
+ * Sends the pending read as soon as possible. If a peer is announcing the same address, limits how long this node keeps
+ * announcing while it waits for the response.
  */
 export function advancePendingRead(context: ElectionContext): void {
   const { state } = context;
@@ -140,7 +130,6 @@ export function advancePendingRead(context: ElectionContext): void {
   // Unless the read confirms this node in time, leave the address to the peer, whose announcement clients have seen.
   if (context.view.hasApi && !pendingRead.failed && !isDueElseWake(context, pendingRead.sinceMs + TIMES.confirmReadMs))
     return;
-  // The reason says that a peer's announcement was received and the API server did not confirm this node as the holder.
   stopAnnouncing(context, "peer-heard-without-api");
   // Mark the overdue read as failed. This node may then send ARP or NDP probes for the address without waiting for the
   // response, and announce again if no peer replies. Do not mark it if this process stalled during the read: the API

@@ -1,12 +1,6 @@
 /**
- * Queries on the candidates for an address: the nodes that may announce it, ordered best first. A node's rank is its
- * position in that order, and the holder is the node that announces the address now. `context.placement` has the
- * candidates and the local interfaces that can announce the address. `context.view` is this node's state, shared by all
- * addresses.
- *
- * A candidate can be passed over for two reasons. It is "skipped" for a while after a planned move (hand-over) to or
- * from it went wrong. It is "unresponsive" if this node's failure detector has probed it and declared it failed. Such a
- * declaration is called a verdict.
+ * Queries on the candidates for an address. Two kinds are passed over: one that is skipped for a while after a
+ * hand-over to or from it went wrong, and one that is unresponsive according to this node's failure detector.
  */
 import { bestCandidates, type Candidate, type CandidateFilter, rankOf } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
@@ -44,8 +38,7 @@ export function responsiveFilter(context: ElectionContext, exceptNode: string): 
     context.state.announcing?.interface ??
     context.placement.eligibility.usable[0]?.interface;
   const leftOut = new Set([exceptNode]);
-  // A verdict is `actionable` if enough other hosts reply to rule out a fault on this node. The kind "addresses" means
-  // that the candidate is up and only some of its addresses get no reply.
+  // After an "addresses" verdict, the candidate is still up.
   for (const verdict of context.view.verdicts.values())
     if (verdict.interface === interfaceName && verdict.actionable && verdict.kind !== "addresses")
       leftOut.add(verdict.node);
@@ -57,10 +50,9 @@ export function ownCandidate(context: ElectionContext): Candidate | undefined {
 }
 
 /**
- * Whether no host replies to this node on its interface, while another candidate does get replies. When an address
- * needs a new holder, an isolated node lets the other candidates take it. One of them announces it within 10 s, however
- * long ago this node's port broke. That limit needs a working API server and a segment of at most about thirty hosts.
- * On a larger segment, a node takes longer to notice that it is isolated.
+ * When an address needs a new holder, an isolated node lets the other candidates take it. One of them announces it
+ * within 10 s, however long ago this node's port broke. That limit needs a working API server and a segment of at most
+ * about thirty hosts. On a larger segment, a node takes longer to notice that it is isolated.
  */
 export function isIsolated(context: ElectionContext): boolean {
   return ownCandidate(context)?.isolated === true;
@@ -74,8 +66,7 @@ export function ownRankWithout(context: ElectionContext, exceptNode: string): nu
 }
 
 /**
- * This node's rank for an address without a holder. If any candidate has connectivity (other hosts reply to it), those
- * without it are left out.
+ * This node's rank for an address without a holder. If any candidate has connectivity, those without it are left out.
  *
  * For `TIMES.startupSettleMs` after this node began probing, candidates whose connectivity is unknown are still
  * included. All nodes begin probing when the cluster's first address is created, and each learns its own result a
@@ -115,7 +106,6 @@ export function handOverTarget(
   now: number,
 ): string | undefined {
   if (announcing === undefined) return undefined;
-  // `record` is `VirtualIP.status.holder`, and `unrecorded` is a take-over that has not been written there yet.
   const previousHolder = unrecorded?.from ?? (record?.node === ownNode ? record.from : "");
   if (previousHolder !== "" && now < announcing.sinceMs + TIMES.announceBudgetMs) return ownNode;
   // `handOver` is set once the record names the successor. Until then, `task` is the write that will name it.

@@ -1,12 +1,5 @@
 /**
  * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
- *
- * The holder is the node that announces the address. The "record" is `status.holder`, which names that node. Candidates
- * are the nodes that may become the holder. A foreign host is a host outside the cluster.
- *
- * `context.view` is the state of this process that all addresses share. `context.placement` lists this address's
- * `candidates` and the `excluded` nodes. Its `eligibility` says whether this node may announce the address,
- * and on which interfaces.
  */
 
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
@@ -22,7 +15,6 @@ import { type ElectionContext, isDueElseWake, isRecordedHolder } from "./context
 const MAX_NODES_PER_MESSAGE = 8;
 
 export function updateConditions(context: ElectionContext): void {
-  // Each node has a Lease, and only the Berth process that holds it may act. `acting` means that this process does.
   if (!context.view.acting || !context.view.hasApi || context.state.deleting) return;
   const announced = announcedCondition(context);
   const desiredConditions = [
@@ -30,7 +22,6 @@ export function updateConditions(context: ElectionContext): void {
     conflictCondition(context),
     announced?.status === "False" ? clearUnreachableCondition(context) : unreachableCondition(context),
   ].filter((condition) => condition !== undefined);
-  // The conditions that this node has asked to be written, each with the time of the request.
   const stillTracked: { condition: DesiredCondition; atMs: number }[] = [];
   for (const condition of desiredConditions) {
     const posted = context.state.postedConditions.find((entry) => sameCondition(entry.condition, condition));
@@ -40,14 +31,12 @@ export function updateConditions(context: ElectionContext): void {
       if (posted !== undefined) stillTracked.push(posted);
       continue;
     }
-    // Wait before repeating a write. If the time has not come, `isDueElseWake` schedules another step for it.
     if (posted !== undefined && !isDueElseWake(context, posted.atMs + TIMES.conditionRewriteMs)) {
       stillTracked.push(posted);
       continue;
     }
     stillTracked.push({ condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
-    // This effect writes `claim`, the desired condition, into the VirtualIP's current list of `conditions`.
     context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
   }
   context.state.postedConditions = stillTracked;
@@ -56,7 +45,7 @@ export function updateConditions(context: ElectionContext): void {
 function announcedCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state, view, placement } = context;
   if (state.announcing !== undefined) {
-    // Report success only once the thread that replies to ARP and NDP has applied an address list with this address.
+    // Report success only once the worker has applied a table with this address.
     if (!isRecordedHolder(context) || view.appliedGeneration < state.announcing.generation) return undefined;
     const message = `Node ${view.node} announces ${state.address} on ${state.announcing.interface} with MAC ${state.announcing.mac}`;
     return { type: "Announced", status: "True", reason: "Announced", message };
@@ -64,12 +53,11 @@ function announcedCondition(context: ElectionContext): DesiredCondition | undefi
   // No Service uses the VirtualIP. Either it is about to be deleted, and a write would only delay that. Or it is being
   // kept out of use after a conflict, and its conditions already say so.
   if (placement.eligibility.exclusion === "no-service") return undefined;
-  // `idleSinceMs` is when the Service lost its last endpoint, or when this node first saw it without one.
   if (state.idleSinceMs !== undefined && !isDueElseWake(context, state.idleSinceMs + TIMES.noEndpointReportMs))
     return undefined;
   const noHolder = hasNoHolder(state);
   // A holder whose Service has no endpoints stays in the record, so it reports the condition itself. Without a holder,
-  // one chosen node (`isReporter`) reports that there are no candidates.
+  // the reporter reports that there are no candidates.
   const isHolderWithoutCandidates =
     isRecordedHolder(context) && placement.candidates.size === 0 && placement.eligibility.exclusion !== undefined;
   if ((noHolder && placement.isReporter) || isHolderWithoutCandidates) {
@@ -113,16 +101,13 @@ function noCandidateMessage(context: ElectionContext, excluded: readonly Exclude
  */
 function conflictCondition(context: ElectionContext): DesiredCondition | undefined {
   const { state } = context;
-  // `foreignHostCheck` is the state of the periodic probes for an address that has no candidates.
   const hasProbed = state.announcing !== undefined || state.foreignHostCheck?.lastProbedMs !== undefined;
-  // Rank 0 is the first candidate.
   if (!hasProbed && (!hasNoHolder(state) || ownRankForUnheldAddress(context) !== 0)) return undefined;
   if (state.foreignHost !== undefined) {
     const suffix = state.announcing === undefined ? "" : " as well";
     const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}${suffix}. Change that host's address`;
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
-  // The kernels of these nodes have the address as a local address, and so reply for it without Berth.
   const kernelReplyingNodes = context.placement.kernelAnsweringNodes ?? [];
   if (state.announcing !== undefined && kernelReplyingNodes.length > 0) {
     const message = `${kernelReplyingNodes.slice(0, MAX_NODES_PER_MESSAGE).join(", ")} also replies for ${state.address}: ${exclusionText("answered-by-kernel")}`;

@@ -1,10 +1,6 @@
 /**
- * The mutable working state of one address during one election step, and the helpers that start and stop announcing it.
- * The election is a state machine that chooses the holder (the node that announces the address), and a step is its
- * handling of one input. The context never leaves the step, whose inputs and outputs are read-only values.
- *
- * "The record" is `VirtualIP.status.holder`. It names the holder, and its epoch is a counter that rises with every
- * write.
+ * The mutable working state of one election step, and the helpers that start and stop announcing. The context never
+ * leaves the step, whose inputs and outputs are read-only values.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Placement } from "../candidates/placement.ts";
@@ -16,12 +12,9 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface ElectionContext {
   readonly state: Writable<AddressState>;
-  /** The state that all addresses share in this speaker (Berth's process on this node). */
   readonly view: SpeakerView;
-  /** The nodes that may announce the address, and whether this node may. */
   readonly placement: Placement;
   readonly now: number;
-  /** The actions that the caller must carry out after the step. */
   readonly effects: Effect[];
   /** When the next step is due even without an input; Infinity if never. */
   wakeAt: number;
@@ -77,9 +70,6 @@ export function startAnnouncing(
   epoch: number,
 ): void {
   const { state } = context;
-  // `lastResort` is non-zero if this node should announce only when no other node can. The cause is the Node annotation
-  // berth.dev/drained or the label exclude-from-external-load-balancers. The value is stored so that a later change can
-  // be noticed.
   const lastResort = context.placement.candidates.get(context.view.node)?.lastResort ?? 0;
   state.announcing = {
     interface: iface.interface,
@@ -88,12 +78,10 @@ export function startAnnouncing(
     generation: context.view.nextGeneration,
     lastResort,
   };
-  // End any wait, probe or write (`task`). `idleEndedMs` is set after the Service had no endpoints for a while, and
-  // requests a probe in case another host took the address meanwhile. That probe is no longer needed.
+  // The probe that follows an idle period is no longer needed.
   state.task = { kind: "none" };
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
-  // Report each move once: `reportedEpoch` is the last epoch for which a move was reported.
   if (epoch > state.reportedEpoch)
     context.effects.push({ type: "started-announcing", name: state.name, reason, epoch, interface: iface.interface });
   state.reportedEpoch = Math.max(state.reportedEpoch, epoch);
@@ -103,18 +91,13 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
   const { state } = context;
   if (state.announcing === undefined) return;
   state.announcing = undefined;
-  // Forget any planned move to another node (`handOver`), and any take-over that is not in the record yet.
   state.handOver = undefined;
   state.unrecorded = undefined;
-  // The thread that replies to ARP and NDP is sent numbered address lists. The next is the first without this address.
   state.withdrawnGeneration = context.view.nextGeneration;
   context.effects.push({ type: "stopped-announcing", name: state.name, reason, epoch: state.record?.epoch ?? 0 });
 }
 
-/**
- * Whether the thread that replies to ARP and NDP has confirmed that it sends no more frames for the address. It
- * confirms by reporting the number (`appliedGeneration`) of the last address list that it has applied.
- */
+/** Whether the worker has confirmed that it sends no more frames for the address. */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
 }

@@ -1,17 +1,16 @@
 /**
  * Decides what this node does about one address. The action depends on the node's role, which follows from whether it
- * is announcing the address and from the holder record (`VirtualIP.status.holder`). The record names the holder, the
- * node that should announce the address. The roles are:
+ * is announcing the address and from the record:
  *
- * - holder (roles/holder.ts): the record names this node and it is announcing. It continues, or hands the address over
- *   to another node.
- * - named (roles/named.ts): the record names this node but it is not announcing. It starts, resumes or declines.
+ * - holder (holder.ts): the record names this node and it is announcing. It continues, or hands the address over to
+ *   another node.
+ * - named (named.ts): the record names this node but it is not announcing. It starts, resumes or declines.
  * - handing-over (hand-over.ts): the record names a successor. This node keeps announcing until it sees the successor's
  *   announcement, for one second at most.
  * - unrecorded-holder (take-over.ts): this node is announcing, but the record still names a node that failed or is
  *   shutting down. It writes itself into the record.
- * - standby (roles/standby.ts): the record names another node or none. If the address needs a new holder, this node
- *   takes over unless a better-ranked node does.
+ * - standby (standby.ts): the record names another node or none. If the address needs a new holder, this node takes
+ *   over unless a better-ranked node does.
  *
  * Three more roles take precedence:
  *
@@ -53,10 +52,8 @@ export function decide(context: ElectionContext): void {
   if (context.view.acting) {
     processTimers(context);
     withdrawIfRequired(context);
-    // While an address has no endpoints no node announces it, and a foreign host (one outside the cluster) may take it.
     trackIdleTime(context);
     probeForForeignHost(context);
-    // Continue any requested read of the record from the API server.
     if (context.state.handOver === undefined) advancePendingRead(context);
   }
   const role = currentRole(context);
@@ -89,9 +86,7 @@ export function decide(context: ElectionContext): void {
   }
 }
 
-/**
- * The first matching role wins. `state.task` is the operation in progress, such as a probe or a write of the record.
- */
+/** The first matching role wins. */
 function currentRole(context: ElectionContext): Role {
   const { state, view } = context;
   if (!view.acting) return "not-acting";
@@ -114,11 +109,9 @@ function deactivate(context: ElectionContext): void {
   if (state.task.kind !== "write") state.task = { kind: "none" };
 }
 
-/** `isDueElseWake` returns whether a time has been reached, and if not schedules another run for that time. */
 function processTimers(context: ElectionContext): void {
   const { state } = context;
-  // A node is skipped for a while after a move to or from it went wrong. Run again when that ends, even if nothing else
-  // happens, because the pool may prefer that node.
+  // Run again when a node stops being skipped, even if nothing else happens, because the pool may prefer that node.
   if (state.skippedNodes.length > 0)
     state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
   if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
@@ -130,16 +123,11 @@ function processTimers(context: ElectionContext): void {
     isDueElseWake(context, state.foreignHost.sinceMs + TIMES.conflictExpiryMs)
   )
     state.foreignHost = undefined;
-  // A defence is an announcement sent in response to a foreign host that uses the address (RFC 5227).
   sendDefenceIfDue(context);
-  // In a take-over race, two nodes took over from the same failed holder at once.
   reannounceAfterTakeOverRace(context);
 }
 
-/**
- * Stops announcing in the cases that cannot wait for a successor. `placement.eligibility` says on which interfaces this
- * node may announce the address (`usable`), or why it may not (`exclusion`).
- */
+/** Stops announcing in the cases that cannot wait for a successor. */
 function withdrawIfRequired(context: ElectionContext): void {
   const { state, placement } = context;
   if (state.announcing === undefined) return;
@@ -154,17 +142,14 @@ function withdrawIfRequired(context: ElectionContext): void {
     stopAnnouncing(context, withdrawalReasonFor(placement.eligibility.exclusion));
 }
 
-/**
- * Converts the reason why this node may not announce the address into the reason reported for stopping. The only
- * possible causes are that no Service uses the address ("no-service") and that an endpoint is missing.
- */
+/** The only possible exclusions here are "no-service" and a missing endpoint. */
 function withdrawalReasonFor(exclusion: ExclusionReason | undefined): WithdrawalReason {
   return exclusion === "no-service" ? "not-candidate" : "no-endpoint";
 }
 
 /**
- * The VirtualIP is being deleted. Clear this node from the record only after the thread that replies to ARP and NDP has
- * confirmed that it stopped, because the controller may then assign the address to another Service.
+ * The VirtualIP is being deleted. Clear this node from the record only after the worker has confirmed that it stopped,
+ * because the controller may then assign the address to another Service.
  */
 function releaseDeletedAddress(context: ElectionContext): void {
   const { state } = context;

@@ -1,13 +1,10 @@
 /**
- * Checks whether a foreign host (one outside the cluster) uses an address that no node announces.
+ * Checks whether a foreign host uses an address that no node announces.
  *
- * The node that announces an address (its holder) normally notices a foreign host. But an address may have no
- * candidates (nodes that may announce it), for example because its Service has no endpoints. One node, the reporter
- * (`isReporter`), then reports the lack of candidates in a VirtualIP condition. The reporter also probes the address
- * soon after it is allocated, then periodically, and whenever a foreign host announces it.
- *
- * `placement` says which nodes may announce the address: `candidates` lists them, and `eligibility`
- * has this node's usable interfaces and the reason, if any, why it is not a candidate (`exclusion`).
+ * The holder normally notices a foreign host. But an address may have no candidates, for example because its Service
+ * has no endpoints. One node, the reporter (`isReporter`), then reports the lack of candidates in a VirtualIP
+ * condition. The reporter also probes the address soon after it is allocated, then periodically, and whenever a foreign
+ * host announces it.
  */
 import type { Placement } from "../candidates/placement.ts";
 import { lacksEndpoint } from "../reasons.ts";
@@ -51,14 +48,10 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // Delay the first probe. `record` is undefined for a new address, which has never had a holder. A new address waits 1
-  // s, because its endpoints often appear a moment later. Any other address waits 60 s: a node announced it until now,
-  // so a foreign host is unlikely to have taken it yet. Both delays reuse constants that are named after other
-  // purposes.
+  // A new address waits only briefly, because its endpoints often appear a moment later. Any other address waits
+  // longer: a node announced it until now, so a foreign host is unlikely to have taken it yet.
   const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
-  // `id` identifies the probe in flight, and is 0 while there is none.
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
-  // Wait while a write to the VirtualIP is in flight. If the probe is not due yet, `isDueElseWake` sets a timer for it.
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
   state.lastRequestId += 1;
   state.foreignHostCheck = {
@@ -76,7 +69,7 @@ export function handlePeriodicCheckResult(
 ): boolean {
   const { state, now } = context;
   if (state.foreignHostCheck === undefined || state.foreignHostCheck.id !== id) return false;
-  // A MAC is foreign if it belongs to no node (`macOwners`) and is not that of the last recorded holder.
+  // A MAC is foreign if it belongs to no node and is not that of the last recorded holder.
   const mac = replies.find((replyMac) => !context.view.macOwners.has(replyMac) && replyMac !== state.record?.mac);
   if (sent) state.foreignHost = mac === undefined ? undefined : { mac, sinceMs: now };
   // Probe again in 2 s if the probe could not be sent, or in 60 s if a foreign host replied.
@@ -95,7 +88,7 @@ export function handlePeriodicCheckResult(
 
 /**
  * A foreign host announced the address. That may be a mistake or forged, so it only brings the next probe forward. Does
- * nothing while a probe is in flight (`id` is not 0) or a foreign host is already known.
+ * nothing while a probe is in flight or a foreign host is already known.
  */
 export function onForeignHostSeen(context: ElectionContext): void {
   const { state } = context;

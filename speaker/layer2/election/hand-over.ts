@@ -1,21 +1,10 @@
 /**
- * Planned moves (hand-overs) of an address from its holder, the node that announces it, to a successor. The holder
- * writes the successor into the record (`VirtualIP.status.holder`), and keeps announcing until it sees the successor's
- * announcement. Successors come from the candidates: the nodes that may announce the address.
+ * Hand-overs. The holder writes the successor into the record, and keeps announcing until it sees the successor's
+ * announcement.
  *
  * A node that is shutting down instead marks its Lease as leaving, which is one write for all its addresses. The first
- * candidate for each address announces it at once, the leaving node withdraws (stops announcing) when it sees that, and
- * the records are written afterwards. With a slow API server, writing each record first would be too late for most
- * addresses.
- *
- * - `view` is the state of this node's speaker (Berth's agent). Its `shutdownRequested` is set during any shutdown, and
- *   `handingOverAll` only if no new process replaces it on this node.
- * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
- * - `state.lastAnnouncer` is the other node that was last seen announcing the address, and `state.recordSeenMs` is when
- *   this node first saw the current record.
- * - `ownCandidate` returns this node's entry among the candidates, which names its interface; undefined if it has none.
- * - `ownRankWithout` returns this node's position among the responsive candidates, not counting the given node.
- * - `isDueElseWake` returns whether a time has been reached, and otherwise schedules another step for that time.
+ * candidate for each address announces it at once, the leaving node withdraws when it sees that, and the records are
+ * written afterwards. With a slow API server, writing each record first would be too late for most addresses.
  */
 import type { Placement } from "../candidates/placement.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
@@ -37,9 +26,9 @@ import type { SpeakerView } from "./types.ts";
  * Starts announcing an address whose holder is shutting down. Returns false if this node is not the one to do so, and
  * true if it is, even if it has to wait.
  *
- * This node may not be the first candidate, and that candidate's speaker may be dead while its Lease is still unexpired
- * ("fresh"). The leaving node then waits in vain for an announcement, times out, and writes the next candidate into the
- * record. The address is unannounced for the 30 to 60 ms that this write takes to reach the next candidate.
+ * This node may not be the first candidate, and that candidate's speaker may be dead while its Lease is still fresh.
+ * The leaving node then waits in vain for an announcement, times out, and writes the next candidate into the record.
+ * The address is unannounced for the 30 to 60 ms that this write takes to reach the next candidate.
  */
 export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalInterface): boolean {
   const { state, view } = context;
@@ -75,9 +64,9 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
 }
 
 /**
- * Handles an announcement or a probe reply ("answer") from the leaving node that this node took over from. Just after
- * the take-over, such frames may have been in flight, and are ignored. A later announcement means that the node is
- * staying and its Lease is out of date, for example after etcd was restored, so this node withdraws.
+ * Handles an announcement or a probe reply from the leaving node that this node took over from. Just after the
+ * take-over, such frames may have been in flight, and are ignored. A later announcement means that the node is staying
+ * and its Lease is out of date, for example after etcd was restored, so this node withdraws.
  *
  * Returns false if the frame was not handled: it came from another node, or is a probe reply after the grace period.
  */
@@ -87,7 +76,6 @@ export function handleFrameFromLeavingNode(
   frameKind: "announcement" | "answer",
 ): boolean {
   const { state } = context;
-  // `unrecorded` describes a take-over by this node that has not been written to the record yet.
   if (state.unrecorded === undefined || state.unrecorded.from !== senderNode) return false;
   if (context.now < state.unrecorded.sinceMs + TIMES.inFlightGraceMs) return true;
   if (frameKind === "answer") return false;
@@ -136,8 +124,7 @@ export function continueHandOver(context: ElectionContext): void {
   stopAnnouncing(context, "hand-over-timeout");
   state.skippedNodes = [...state.skippedNodes, { node: handOver.to, untilMs: context.now + TIMES.skipNodeMs }];
   const iface = ownCandidate(context);
-  // An isolated node (no host replies to it) cannot see its successor announce, so the timeout says nothing about the
-  // successor.
+  // An isolated node cannot see its successor announce, so the timeout says nothing about the successor.
   if (iface?.isolated === true) return;
   const next = bestSuccessor(context);
   if (next !== undefined && (iface === undefined || context.view.handingOverAll))
@@ -175,7 +162,6 @@ export function declineAddress(context: ElectionContext): void {
   else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
 }
 
-/** `exclusion` is the reason why this node is no longer a candidate. */
 export function handOverReason(exclusion: ExclusionReason | undefined): MoveReason {
   return exclusion === "local-endpoint-terminating" || requiresImmediateWithdrawal(exclusion)
     ? "hand-over-no-endpoint"
@@ -196,8 +182,7 @@ export function requiresImmediateWithdrawal(exclusion: ExclusionReason | undefin
 
 /**
  * Whether a node that is shutting down has finished with the address: no write or hand-over is in progress, and either
- * there is no other candidate or the withdrawal is confirmed. It is confirmed once the thread that replies to ARP and
- * NDP has applied a version (generation) of its address list without the address.
+ * there is no other candidate or the withdrawal is confirmed.
  */
 export function isReadyForShutdown(state: AddressState, placement: Placement, view: SpeakerView): boolean {
   if (state.task.kind === "write" || state.handOver !== undefined) return false;

@@ -1,11 +1,6 @@
 /**
- * Decides whether the holder of an address has failed. The holder is the node that announces the address, as named in
- * the record (`VirtualIP.status.holder`). Candidates are the nodes that may replace it, and they take turns by rank
- * (position in an order that all nodes compute).
- *
- * The failure detector probes the holder and reports a verdict: `gone` (nothing on the node replies), `silent` (its
- * kernel replies but its speaker, Berth's process on the node, does not) or `addresses` (only certain addresses get no
- * reply). Where probing cannot tell, the holder's Lease decides.
+ * Decides whether the holder has failed, and when it is this node's turn to replace it. The failure detector's verdict
+ * decides. Where probing cannot tell, the holder's Lease does.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -21,8 +16,8 @@ export interface DetectedFailure {
   /** This node waits until then, so that higher-ranked candidates can go first or the holder's speaker can restart. */
   readonly notBeforeMs: number;
   /**
-   * Probe before taking over, because another node has announced the address, or this node withdrew (stopped announcing
-   * it) in favour of another node.
+   * Probe before taking over, because another node has announced the address, or this node withdrew in favour of
+   * another node.
    */
   readonly probeFirst: boolean;
 }
@@ -42,11 +37,8 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
     state.deleting
   )
     return undefined;
-  // Verdicts are kept per path: a peer as reached through one local interface. A verdict is `actionable` if enough
-  // other hosts reply to this node to rule out a local fault.
   const verdict = view.verdicts.get(pathKey(record.node, iface.interface));
   if (verdict === undefined || !verdict.actionable) return undefined;
-  // `ownRankWithout` is this node's rank once the given node is left out, or -1 if this node is not a candidate.
   const rank = ownRankWithout(context, record.node);
   if (rank < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
@@ -83,13 +75,11 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
 }
 
 /**
- * If the network path between two nodes is broken, each declares the other gone, and they would take addresses from
- * each other forever. To prevent that, `brokenPath` is set once a peer has wrongly declared this node gone. This node
- * then does not take over from that peer. It leaves that to the other candidates, which can tell whether the peer is
- * really dead. If there are no others, this node waits until `brokenPath.untilMs`, or until the peer misses a Lease
- * renewal.
+ * If the path to the holder seems broken (peers/broken-paths.ts), this node leaves the take-over to the other
+ * candidates, which can tell whether the holder is really dead. If there are no others, it waits until
+ * `brokenPath.untilMs`, or until the holder misses a Lease renewal.
  *
- * If the peer then dies, and the only other candidate has lost its network without noticing, no node takes over. That
+ * If the holder then dies, and the only other candidate has lost its network without noticing, no node takes over. That
  * requires three faults at once.
  */
 function shouldDeferOnBrokenPath(
@@ -99,16 +89,13 @@ function shouldDeferOnBrokenPath(
   { kind, brokenPath }: EvaluatedVerdict,
 ): boolean {
   if (kind !== "gone" || brokenPath === undefined || context.view.peers.get(node)?.lease !== "fresh") return false;
-  // `isDueElseWake` returns whether the time has come, and otherwise schedules another step for then.
   return (
     hasOtherCandidateOnSegment(context, iface, node) ||
     (brokenPath.isRenewingLease && !isDueElseWake(context, brokenPath.untilMs))
   );
 }
 
-/**
- * Whether this L2 segment has another candidate that is responsive and not isolated (other hosts still reply to it).
- */
+/** Whether this L2 segment has another candidate that is responsive and not isolated. */
 function hasOtherCandidateOnSegment(context: ElectionContext, iface: LocalInterface, node: string): boolean {
   const ownSegment = context.view.segments[iface.interface];
   const responsive = context.placement.candidates.values().filter(responsiveFilter(context, node));
@@ -151,7 +138,6 @@ function jitterMs(context: ElectionContext): number {
  */
 export function holderFailureByLease(context: ElectionContext, node: string): MoveReason | undefined {
   const peer = context.view.peers.get(node);
-  // "none" means that the holder has no Lease, and an undefined `peer.node` that it has no Node object.
   if (peer === undefined || peer.lease === "none" || peer.node === undefined) return "holder-node-gone";
   if (peer.lease === "released") return "holder-released";
   return peer.lease === "expired" ? "holder-lease-expired" : undefined;

@@ -1,10 +1,4 @@
-/**
- * The holder role: the record (`VirtualIP.status.holder`) names this node and it is announcing the address. It
- * continues, or hands the address over to a successor. The "placement" lists the candidates (the nodes that may
- * announce the address), best first, and says whether this node is one. An isolated candidate gets no ARP or NDP
- * replies from any host. A drained node has been annotated by an operator to give up its addresses. A move is voluntary
- * if this node could keep the address, but another node is preferred or healthier.
- */
+/** The holder role: the record names this node, and it is announcing the address. It continues, or hands over. */
 import { isDrainedAndReplaceable } from "../candidates/order.ts";
 import type { ExclusionReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -16,9 +10,7 @@ import { considerVoluntaryMove } from "./voluntary-moves.ts";
 
 export function runHolderRole(context: ElectionContext): void {
   const { state, placement } = context;
-  // Decide nothing while the VirtualIP is being read again from the API server.
   if (state.pendingRead !== undefined || state.record === undefined) return;
-  // `exclusion` is set if this node is no longer a candidate, and says why.
   const { exclusion } = placement.eligibility;
   trackDeselection(context);
   if (exclusion !== undefined) {
@@ -33,8 +25,7 @@ export function runHolderRole(context: ElectionContext): void {
     if (next !== undefined && isDueElseWake(context, context.view.leavingPublishedMs + TIMES.leavingGraceMs))
       handOverTo(context, next, "hand-over-shutdown");
   } else if (state.highestEpoch > state.record.epoch && state.announcing !== undefined) {
-    // The record's epoch (write counter) went backwards, so etcd was restored. Rewrite the record with a new highest
-    // epoch. The reason "taken-back" says that this node reasserts an address that it already had.
+    // The epoch went backwards, so etcd was restored. Rewrite the record with a new highest epoch.
     claimAddress(context, state.announcing, "taken-back");
   } else if (!handOverIfExcludedOrDrained(context) && !handOverIfRequested(context)) considerVoluntaryMove(context);
 }
@@ -78,9 +69,9 @@ function handOverIfRequested(context: ElectionContext): boolean {
 
 /**
  * Handles a node that gets the exclude-from-external-load-balancers label or the drained annotation while it announces
- * the address, often ahead of maintenance. `lastResort` is 0 for a normal node, 1 for a labelled one and 2 for a
- * drained one. This node hands over at once to a candidate with a lower value, and keeps the address if there is none.
- * A candidate that appears later gets the address only after the usual delay for moves to a preferred node.
+ * the address, often ahead of maintenance. This node hands over at once to a candidate with a lower `lastResort`, and
+ * keeps the address if there is none. A candidate that appears later gets the address only after the usual delay for
+ * moves to a preferred node.
  */
 function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
   const { announcing } = context.state;
@@ -101,9 +92,9 @@ function handOverIfExcludedOrDrained(context: ElectionContext): boolean {
 
 /**
  * Whether to stop announcing although no other node can take over. An operator's decision about the node (a selector,
- * label or taint) is always obeyed. A mere fault is no reason to stop while traffic may still flow.
- * "answered-by-kernel" means that the address is configured on this node. Its kernel then replies to ARP and NDP
- * anyway, so stopping costs nothing and lets the record show that Berth does not announce the address.
+ * label or taint) is always obeyed. A mere fault is no reason to stop while traffic may still flow. If the address is
+ * configured on this node, the kernel replies for it anyway, so stopping costs nothing and lets the record show that
+ * Berth does not announce the address.
  */
 function shouldWithdrawWithoutSuccessor(exclusion: ExclusionReason): boolean {
   return (

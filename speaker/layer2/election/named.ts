@@ -1,12 +1,6 @@
 /**
- * The record (`VirtualIP.status.holder`) names the node that is to announce an address. This node is in the "named"
- * role if the record names it but it is not announcing. It has either only just been named, or has stopped temporarily.
- * The node then starts announcing, or declines by passing the address to another candidate. A candidate is a node that
- * may announce the address.
- *
- * The record's epoch is a counter that rises with every write, and its `instance` identifies a speaker process (Berth's
- * agent on a node). `placement` has the address's `candidates` and the local
- * interfaces that can announce it (`eligibility.usable`). `context.view` is the node-wide state.
+ * The named role: the record names this node, but it is not announcing. It has either only just been named, or has
+ * stopped temporarily. It starts announcing, or declines by passing the address to another candidate.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { type Candidate, rankOf } from "../candidates/order.ts";
@@ -20,27 +14,21 @@ import { startProbe } from "./probe.ts";
 export function runNamedRole(context: ElectionContext): void {
   const { state, placement } = context;
   const { record } = state;
-  // During shutdown, do nothing if another node has just taken the address over. That node will write the record.
   if (record === undefined || shouldLetNewHolderWrite(context)) return;
-  // This node's entry among the candidates, with its preferred interface. Undefined if it may not announce the address.
   const iface = ownCandidate(context);
   if (iface === undefined) {
     declineAddress(context);
     return;
   }
-  // `handingOverAll`: this speaker is shutting down, and no new process replaces it on this node.
   if (context.view.handingOverAll && bestSuccessor(context) !== undefined) {
     declineAddress(context);
     return;
   }
-  // Wait while the record is being read from the API server. "after-withdrawal" marks a read that checks for changes
-  // missed while this node was not announcing.
   if (state.pendingRead !== undefined) {
     if (state.pendingRead.reason === "after-withdrawal") resumeWithoutApi(context);
     return;
   }
-  // The epoch went backwards, so etcd was restored. Probe the address by ARP or NDP, and then rewrite the record with a
-  // new highest epoch and the reason "taken-back".
+  // The epoch went backwards, so etcd was restored. Probe, and then rewrite the record with a new highest epoch.
   if (state.highestEpoch > record.epoch) {
     startProbe(context, "taken-back");
     return;
@@ -68,20 +56,19 @@ export function runNamedRole(context: ElectionContext): void {
     startProbe(context, "after-idle");
     return;
   }
-  // "start" means that the record already existed when this process started. The previous speaker on this node had the
-  // address, so it has not moved. Mark the epoch as reported, so that no event about a move is emitted. Still announce
-  // the address, because the previous speaker may have stopped doing so.
+  // The record already existed when this process started. The previous speaker on this node had the address, so it has
+  // not moved. Mark the epoch as reported, so that no event about a move is emitted. Still announce the address,
+  // because the previous speaker may have stopped doing so.
   if (record.instance !== context.view.instance && state.recordSource === "start")
     state.reportedEpoch = Math.max(state.reportedEpoch, record.epoch);
   announceAsHolder(context, recordedInterface);
 }
 
 /**
- * Whether this node should decline because it is isolated and the next candidate is not. A node is isolated if no host
- * replies to its probes. The node that wrote the record did not know about the isolation yet.
+ * Whether this node should decline because it is isolated and the next candidate is not. The node that wrote the record
+ * did not know about the isolation yet.
  *
- * This node declines only an address that it has not announced yet. `reportedEpoch` is the last epoch in which it
- * reported that it had started to announce.
+ * This node declines only an address that it has not announced yet.
  */
 function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, record: Holder): boolean {
   const isNew = record.instance === context.view.instance && record.epoch > context.state.reportedEpoch;
@@ -90,8 +77,7 @@ function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, rec
 
 /**
  * Whether the record came from a watch event just after this process stalled. Such an event may have been queued during
- * the stall, so it may be arbitrarily old. `stalledMs` is when the process noticed the stall. The source "answer" means
- * that the record came from the response to an API request, not from the watch.
+ * the stall, so it may be arbitrarily old.
  */
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;
@@ -101,7 +87,7 @@ function mayRecordBeStale(context: ElectionContext): boolean {
 
 /**
  * This node stopped announcing, and the API server is too slow or unavailable to confirm the record. After a delay that
- * grows with its rank (position among the candidates), it probes the address, and resumes if no other node replies.
+ * grows with its rank, it probes the address, and resumes if no other node replies.
  */
 function resumeWithoutApi(context: ElectionContext): void {
   const { state } = context;
@@ -111,7 +97,6 @@ function resumeWithoutApi(context: ElectionContext): void {
   const rank = rankOf(context.placement, context.view.node);
   // A pseudo-random delay of under 50 ms, so that two nodes do not resume together.
   const jitterMs = (state.lastRequestId * 37 + rank * 13) % 50;
-  // `isDueElseWake` returns whether the time has come, and otherwise schedules this code to run again then.
   if (isDueElseWake(context, pendingRead.sinceMs + (rank + 1) * TIMES.resumeRankDelayMs + jitterMs))
     startProbe(context, "resume-without-api");
 }

@@ -1,14 +1,6 @@
 /**
- * Probes an address (by ARP or NDP) before taking it over, in case another host still announces it, and acts on the
- * replies.
- *
- * A reply can come from the holder (the node named in the record, `VirtualIP.status.holder`), from another peer (any
- * other node), or from a foreign host (one outside the cluster). To claim an address is to write this node into the
- * record before announcing it, whereas `takeOverNow` announces first. `ownCandidate` returns the interface on which
- * this node would announce the address, if it is eligible.
- *
- * `requestRead` fetches the record from the API server again. This file passes the reason "write-outcome" although it
- * has written nothing, because a read with that reason only refreshes this node's copy.
+ * Probes an address before taking it, in case another host still announces it, and acts on the replies. A reply can
+ * come from the holder, from another peer, or from a foreign host.
  */
 import { rankOf } from "../candidates/order.ts";
 import { cutOffFromMs, isKubeletRenewing } from "../peers/cut-off.ts";
@@ -34,7 +26,6 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
-    // The probe could not be sent. Retry in 1 s. The constant is used only for its value and is unrelated to probes.
     retryAfter(context, TIMES.leaseRankDelayMs);
     return;
   }
@@ -157,9 +148,9 @@ function onIdleProbeResult(
 }
 
 /**
- * An isolated node (one to which no host replies) must not claim an address for these reasons, because its own probe
- * would be the only evidence. The remaining reasons have more support. Either this node's continuous probing has found
- * the holder unresponsive, or the record shows that the address was released or belongs to this node.
+ * An isolated node must not claim an address for these reasons, because its own probe would be the only evidence. The
+ * remaining reasons have more support. Either this node's continuous probing has found the holder unresponsive, or the
+ * record shows that the address was released or belongs to this node.
  */
 const REASONS_NEEDING_CONNECTIVITY: ReadonlySet<ProbeReason> = new Set([
   "first-holder",

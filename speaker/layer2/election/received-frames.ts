@@ -1,13 +1,7 @@
 /**
- * Handles the ARP and NDP frames about an address that come from peers (other nodes) and from foreign hosts (hosts
- * outside the cluster; RFC 5227). This node receives announcements, probes, and the replies to its own probes. It does
- * not receive replies to other hosts, because the switch sends those only to their destination.
- *
- * The holder is the node that announces the address, and the record (`VirtualIP.status.holder`) names it. Candidates
- * are the nodes that may become the holder, and all nodes rank them in the same order. A hand-over is a planned
- * move to a successor. To withdraw is to stop announcing. Each announcement is sent in five rounds, 1.1 s apart.
- * `state.unrecorded` is set while this node has taken the address over but the record does not name it yet.
- * `isDueElseWake` returns whether a time has been reached. If not, it schedules the election to run again then.
+ * Handles the ARP and NDP frames about an address that come from peers and from foreign hosts (RFC 5227). This node
+ * receives announcements, probes, and the replies to its own probes. It does not receive replies to other hosts,
+ * because the switch sends those only to their destination.
  */
 import { compareCandidates } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
@@ -22,13 +16,6 @@ import type { Input } from "./types.ts";
 
 type FrameInput = Extract<Input, { type: "heard" }>;
 
-/**
- * `frameKind` is one of:
- * - "announcement": the sender announces the address.
- * - "probe": the sender checks whether the address is in use. That is no conflict, and does not show who announces it.
- * - "answer": the sender replied to a probe from this node.
- * - "instead": this node probed the address to check on its holder, and a different node replied.
- */
 export function onFrameReceived(context: ElectionContext, mac: string, frameKind: FrameInput["how"]): void {
   const { state, view } = context;
   const senderNode = view.macOwners.get(mac);
@@ -52,8 +39,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   }
   if (senderNode !== undefined && frameKind === "announcement") {
     state.lastAnnouncer = { node: senderNode, atMs: context.now };
-    // `idleEndedMs` asks for a probe, in case a foreign host took the address while no node announced it. A peer now
-    // announces it, so that probe is not needed.
+    // A peer now announces the address, so the probe that follows an idle period is not needed.
     state.idleEndedMs = undefined;
   }
   if (state.announcing === undefined) {
@@ -77,7 +63,6 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
   // The successor may see the new record before this node gets the response to its write.
   if (state.task.kind === "write" && state.task.action === "hand-over") state.announcerDuringWrite = senderNode;
   if (isLateFromPredecessor) return;
-  // The "leaving node" is a holder that was shutting down, and from which this node has just taken the address over.
   if (handleFrameFromLeavingNode(context, senderNode, frameKind)) return;
   if (frameKind === "announcement" && resolveTakeOverRace(context, senderNode)) return;
   if (state.pendingRead?.reason !== "peer-announced") requestRead(context, "peer-announced");
@@ -91,7 +76,6 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
  */
 function noteReplyFromNewHolder({ state, now }: ElectionContext, node: string): void {
   const known = state.lastAnnouncer;
-  // `recordSeenMs` is when this node first saw the current version of the record.
   if (known?.node !== node || known.atMs < state.recordSeenMs)
     state.lastAnnouncer = { node, atMs: now, onlyReplied: true };
   else if (known.onlyReplied !== true) state.lastAnnouncer = { node, atMs: now };
@@ -125,15 +109,14 @@ function resolveTakeOverRace(context: ElectionContext, senderNode: string): bool
     if (isInGracePeriod) state.unrecorded = { ...state.unrecorded, contested: true };
     return isInGracePeriod;
   }
-  // This reason means that a higher-ranked candidate announced the address.
   stopAnnouncing(context, "first-in-line-heard");
   return true;
 }
 
 /**
  * For how long after a take-over a competing node may not yet have seen this node's announcement. Announcements are
- * rate-limited, so this grows with `unrecordedCount`, the number of addresses just taken over. The factor 2,000 is two
- * frames per address times 1,000 ms per second.
+ * rate-limited, so this grows with the number of addresses just taken over. The factor 2,000 is two frames per address
+ * times 1,000 ms per second.
  */
 function takeOverGraceMs({ view }: ElectionContext): number {
   return Math.min(TIMES.handOverTimeoutMs, TIMES.inFlightGraceMs + (view.unrecordedCount * 2_000) / FRAMES_PER_SECOND);
@@ -183,8 +166,7 @@ function onPeerProbe(context: ElectionContext): void {
   state.lastPeerProbeMs = now;
   requestRead(context, "peer-probed");
   // The peer will get a reply and leave the address to this node. Without the API server, this node cannot know whether
-  // another node held the address meanwhile and clients still use that node's MAC, so it announces again. The reason
-  // "taken-back" stands for any such reassertion of an address.
+  // another node held the address meanwhile and clients still use that node's MAC, so it announces again.
   if (context.view.hasApi) return;
   context.effects.push({
     type: "announce",
@@ -210,9 +192,8 @@ export function onPeerReturned(context: ElectionContext): void {
 }
 
 /**
- * A peer announced the address while this process was stalled, so the frame worker withdrew the address by itself. The
- * frame worker is the thread that replies to ARP and NDP, and "gap" means the stall. This node reads the record to
- * learn whether it is still the holder.
+ * A peer announced the address while this process was stalled, so the frame worker withdrew the address by itself. This
+ * node reads the record to learn whether it is still the holder.
  */
 export function onDroppedByWorker(context: ElectionContext): void {
   if (context.state.announcing === undefined) return;
@@ -260,7 +241,6 @@ export function sendDefenceIfDue(context: ElectionContext): void {
     address: state.address,
     interface: state.announcing.interface,
     reason,
-    /** Send one round instead of five. */
     once: true,
   });
 }

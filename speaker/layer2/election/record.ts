@@ -1,7 +1,5 @@
 /**
  * Keeps this node's copy of the holder record up to date from watch events, reads and the results of its own writes.
- * The record (`VirtualIP.status.holder`) names the holder: the node that announces the address. Its epoch is a counter
- * that rises with every write. A peer is any other node.
  */
 import { requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -14,8 +12,8 @@ import type { ReadResult, WriteResult } from "./types.ts";
 import { countVoluntaryMove } from "./voluntary-moves.ts";
 
 /**
- * Handles a watch event or the response to a write (source "answer"). An epoch lower than the known one may come from a
- * lagging server or a restored etcd, so it only triggers a read.
+ * Handles a watch event or the response to a write. An epoch lower than the known one may come from a lagging server or
+ * a restored etcd, so it only triggers a read.
  */
 export function onVirtualIPObserved(
   context: ElectionContext,
@@ -99,7 +97,6 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   state.deleting = vip.meta.deletionTimestamp !== undefined;
   state.conditions = vip.conditions;
   state.record = vip.holder;
-  // The node to which a user has asked, by an annotation, to move the address; "" if there is none.
   state.moveTo = requestedMoveTarget(vip);
   state.highestEpoch = Math.max(state.highestEpoch, epochOf(vip));
   if (source === "answer") state.recordSource = source;
@@ -109,13 +106,11 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   // Earlier failures concerned the old record, and must not delay the take-over of an unannounced address.
   state.failures = 0;
   state.handOver = undefined;
-  // `unrecorded` is set if this node began announcing before the record named it. If that was long ago, its series of
-  // gratuitous ARP or NA frames is over, and another node may since have attracted the clients unnoticed.
+  // If this node began announcing long before the record named it, its announcements are over, and another node may
+  // since have attracted the clients unnoticed.
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
     announceAgain(context);
   state.unrecorded = undefined;
-  // Restart the timers for voluntary moves. Such a move takes the address to a preferred node, or away from a holder
-  // that has a fault. Also count the move if it was voluntary, because repeated moves are delayed for longer.
   state.preferredCandidates = [];
   state.fault = undefined;
   countVoluntaryMove(context);
@@ -143,9 +138,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
 
 /**
  * Reports that a peer took the address because it found this node unreachable, although this node was running. If this
- * process recently stalled (`view.stalledMs` is when it noticed), the peer was right, so nothing is reported.
- * `view.acting` means that this process holds the node's Lease, and `view.adopted` that it inherited the addresses of
- * the previous process (instance) on this node.
+ * process recently stalled, the peer was right, so nothing is reported.
  */
 function reportIfDeclaredUnreachable(context: ElectionContext, previous: AddressState["record"]): void {
   const { record } = context.state;
@@ -165,7 +158,7 @@ function reportIfDeclaredUnreachable(context: ElectionContext, previous: Address
 /** The VirtualIP was recreated, possibly for another Service. Stop announcing and discard the old object's state. */
 function resetForRecreatedObject(context: ElectionContext, vip: VirtualIP): void {
   stopAnnouncing(context, "uid-changed");
-  // Keep `withdrawnGeneration`. It is needed to tell when the thread that replies to ARP and NDP has stopped replying.
+  // Keep `withdrawnGeneration`. It is needed to tell when the worker has stopped replying.
   const { withdrawnGeneration } = context.state;
   Object.assign(context.state, initialAddressState(vip, context.now), {
     withdrawnGeneration,

@@ -1,14 +1,6 @@
 /**
- * The standby role: the record (`VirtualIP.status.holder`) names another speaker (Berth's process on each node) as the
- * holder that announces the address, or names none. If the address has no working holder, this node claims it by
- * writing itself into the record. The candidates (nodes that may announce the address) take turns: each waits for a
- * time that grows with its rank, its position in an order that all nodes compute.
- *
- * - `state.task` is the wait, probe or write in progress, and `state.pendingRead` an unfinished read of the record.
- * - `view.handingOverAll` means that this speaker is shutting down and passing all its addresses to other nodes.
- * - `view.actingSinceMs` is when this speaker, having acquired its node's Lease, began to take part.
- * - `ownCandidate` returns this node's entry among the candidates, which names its interface; undefined if it has none.
- * - `isDueElseWake` returns whether a time has come, and otherwise schedules another step for then.
+ * The standby role: the record names another speaker, or none. If the address has no working holder, the candidates
+ * take turns to claim it. Each waits for a time that grows with its rank.
  */
 import { findCondition } from "../../../lib/model/conditions.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -90,8 +82,8 @@ function promptResumedHolder(context: ElectionContext, iface: LocalInterface): v
 function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undefined {
   const { record } = context.state;
   if (!context.view.hasApi || context.view.handingOverAll) return undefined;
-  // If the record is missing or names no node (""), no node is announcing, because a holder stops before it clears its
-  // name. This node still probes first, since a host outside the cluster may be using the address.
+  // If the record is missing or names no node, no node is announcing, because a holder stops before it clears its name.
+  // This node still probes first, since a foreign host may be using the address.
   if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
   if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
   // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
@@ -110,7 +102,7 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
 function planUnheldClaim(context: ElectionContext, reason: MoveReason, sinceMs: number): ClaimPlan | undefined {
   const rank = ownRankForUnheldAddress(context);
   if (rank < 0) return undefined;
-  // While a host outside the cluster uses the address, only the first candidate keeps probing it.
+  // While a foreign host uses the address, only the first candidate keeps probing it.
   if (rank > 0 && findCondition(context.state.conditions, "Conflict")?.status === "True") return undefined;
   // Turns start only after speakers that start together have had time to appear. Otherwise the first speaker to start
   // would get the address, not the first candidate.
@@ -138,7 +130,6 @@ function connectivityKnownAtMs(context: ElectionContext): number {
 function giveUpPreviousInstanceRecord(context: ElectionContext): void {
   const { state } = context;
   if (state.task.kind !== "none") state.task = { kind: "none" };
-  // Wait until the thread that replies to ARP and NDP has confirmed that it no longer does so for this address.
   if (state.pendingRead !== undefined || !isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
   if (next !== undefined)

@@ -1,15 +1,4 @@
-/**
- * The state of the election for one address, as one immutable value. Times are monotonic milliseconds.
- *
- * - Holder: the node that announces the address. "The record" is `VirtualIP.status.holder`, which names it.
- * - Epoch: a counter in the record that rises with every write.
- * - Candidates: the nodes that may become the holder, ranked best first. A peer is any other node.
- * - Hand-over: a planned move from the holder to a successor.
- * - Leaving: a node that is shutting down, and has marked its Lease to say so.
- * - Speaker: Berth's process on each node.
- * - Frame worker: the thread that replies to ARP and NDP. It is sent tables of addresses, numbered by generation.
- * - Foreign host: a host outside the cluster.
- */
+/** The state of the election for one address, as one immutable value. Times are monotonic milliseconds. */
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { type Holder, requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -24,9 +13,8 @@ export interface Announcing {
   /** The generation of the first worker table that contains the address. */
   readonly generation: number;
   /**
-   * How strongly this node should be avoided as holder: 1 if the Node has the exclude-from-external-load-balancers
-   * label, 2 if it is drained, otherwise 0. The value is stored so that a change can be noticed. If it rises, this node
-   * hands the address over to a better node. If there is none, this node stores the new value and keeps the address.
+   * This node's `Candidate.lastResort`, stored so that a change can be noticed. If it rises, this node hands the
+   * address over to a better node. If there is none, this node stores the new value and keeps the address.
    */
   readonly lastResort: LastResortRank;
   /** Since when the pool's node selector has not matched this node; absent while it does. */
@@ -110,7 +98,7 @@ export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
 export type ReadReason =
   /** An event had a lower epoch than one already seen: a lagging server, or a restored etcd. */
   | "lower-epoch"
-  /** A write was refused, or its outcome is unknown. */
+  /** This node's copy of the record may be out of date, as after a write that was refused or got no response. */
   | "write-outcome"
   /** A peer announced an address that this node is announcing. */
   | "peer-announced"
@@ -140,7 +128,7 @@ interface ObservedVirtualIP {
   readonly record: Holder | undefined;
   /**
    * Where the record came from: the initial state, the watch (which may lag), or the response to a read or write by
-   * this process ("answer").
+   * this process.
    */
   readonly recordSource: "start" | "watch" | "answer";
   /** When this process first saw the record's epoch. */
@@ -203,7 +191,7 @@ interface PeerObservations {
   readonly lastPeerProbeMs: number;
 }
 
-/** Conflicts with hosts outside the cluster. */
+/** Conflicts with foreign hosts. */
 interface ForeignHostState {
   readonly foreignHost: { readonly mac: string; readonly sinceMs: number } | undefined;
   /** When this node last defended the address by announcing it against a foreign host; -Infinity if never. */

@@ -1,9 +1,17 @@
 /**
- * The election that chooses which node announces one address (its holder), as a pure state machine. The result is
- * stored in the record, `VirtualIP.status.holder`.
+ * The election of one address's holder, as a pure state machine. docs/election.md describes the protocol and defines
+ * its terms.
  *
  * Each step applies one input to the state and then decides from the whole state, whatever the input was. So a lost or
- * repeated input can delay a decision but not change it.
+ * repeated input can delay a decision but not change it. A step has three phases, which share one ElectionContext:
+ * 1. Apply the input: record.ts for API objects, received-frames.ts for frames, and probe.ts for the results of probes.
+ * 2. Act according to this node's role (decide.ts).
+ * 3. Update the VirtualIP's conditions (conditions.ts).
+ *
+ * The comments in this folder also use these terms:
+ * - A node's rank is its zero-based position among the candidates.
+ * - To claim an address is to write this node into the record, normally before announcing. A take-over announces first.
+ * - A leaving node is shutting down, and has marked its Lease to say so.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { Placement } from "../candidates/placement.ts";
@@ -21,16 +29,12 @@ import type { Effect, Input, SpeakerView } from "./types.ts";
 
 export interface ElectionStep {
   readonly state: AddressState;
-  /** The actions that the caller must carry out, such as API calls and announcements. */
   readonly effects: readonly Effect[];
   /** When to run the next step with a "tick" input, in monotonic milliseconds; Infinity when nothing is due. */
   readonly wakeAt: number;
 }
 
-/**
- * `view` is the state of this process that all addresses share, and `placement` lists the nodes that may announce this
- * address. `now` is in monotonic milliseconds.
- */
+/** `now` is in monotonic milliseconds. */
 export function stepElection(
   state: AddressState,
   input: Input,
@@ -53,9 +57,9 @@ export function stepElection(
 }
 
 /**
- * Applies the received ARP and NDP frames ("heard") among `inputs` before any decision is made. After this process has
- * stalled, the inputs are a backlog: the report that the holder failed comes before the announcement of the node that
- * has since taken over. Deciding on the report alone would take the address from that node.
+ * Applies the received frames among `inputs` before any decision is made. After this process has stalled, the inputs
+ * are a backlog: the report that the holder failed comes before the announcement of the node that has since taken over.
+ * Deciding on the report alone would take the address from that node.
  *
  * Does nothing for an address that this node announces, because a frame then needs a response, which only a full step
  * can emit.
@@ -111,27 +115,21 @@ function applyInput(context: ElectionContext, input: Input): void {
     case "watch-event":
       onVirtualIPObserved(context, input.vip);
       return;
-    // A read of the VirtualIP from the API server has finished.
     case "read":
       onReadResult(context, input.id, input.result);
       return;
-    // A write of the record has finished. The epoch is a counter in the record, and its new value identifies the write.
     case "written":
       onWriteResult(context, input.epoch, input.result);
       return;
-    // An ARP or NDP probe for other hosts that use the address has finished.
     case "probed":
       onProbeResult(context, input);
       return;
-    // Another host announced, replied for or probed the address. `how` says which.
     case "heard":
       onFrameReceived(context, input.mac, input.how);
       return;
-    // The thread that replies to ARP and NDP dropped the address, because another node announced it during a stall.
     case "lost":
       onDroppedByWorker(context);
       return;
-    // Another node that was unresponsive is replying again.
     case "back":
       onPeerReturned(context);
       return;
@@ -146,8 +144,8 @@ function applyInput(context: ElectionContext, input: Input): void {
 }
 
 /**
- * The thread that replies to ARP and NDP has stopped replying (fenced itself) because this process stalled. Another
- * node may have taken the address meanwhile, so this node stops announcing until it has read the record again.
+ * The worker has fenced itself because this process stalled. Another node may have taken the address meanwhile, so this
+ * node stops announcing until it has read the record again.
  *
  * Reading the record is enough. This node could also probe the address and rewrite the record before it resumes. But
  * that would add 300 ms to every harmless stall (3 s with 500 addresses), and a write per address. With only the read,

@@ -1,7 +1,6 @@
 /**
- * Takes over an address from its holder (the node that announces it) when that node has failed or is shutting down.
- * This node announces first, and writes itself into the record (`VirtualIP.status.holder`) afterwards. If several nodes
- * do so, the one that the record finally names keeps the address.
+ * Takes over an address from a holder that has failed or is shutting down. This node announces first, and writes itself
+ * into the record afterwards. If several nodes do so, the one that the record finally names keeps the address.
  */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -21,15 +20,13 @@ export function announceBeforeRecord(
 ): void {
   const { record } = context.state;
   if (record === undefined) return;
-  // `unrecorded` marks the take-over as not yet written to the record. The epoch is the record's change counter.
   context.state.unrecorded = { epoch: record.epoch, from, reason, sinceMs: context.now };
   startAnnouncing(context, iface, reason, nextEpoch(context));
 }
 
 /**
- * If the holder's node has failed, announces first and writes the record afterwards. The reason "holder-address-silent"
- * means that the holder is running but does not reply to probes for this address. There is then time to write the
- * record first, which `claimAddress` does.
+ * If the holder's node has failed, announces first and writes the record afterwards. If the holder is running and only
+ * this address is unresponsive, there is time to write the record first.
  */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
   if (reason === "holder-address-silent" && context.view.hasApi) {
@@ -37,8 +34,7 @@ export function takeOverNow(context: ElectionContext, iface: LocalInterface, rea
     return;
   }
   // A pending read of the record would decide whether this node may announce again. That no longer matters, because
-  // this node is about to announce anyway. Replace it with a "write-outcome" read, which normally follows a failed
-  // write. Such a read only refreshes this node's copy of the record once the API server responds.
+  // this node is about to announce anyway. Only refresh this node's copy once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
     requestRead(context, "write-outcome");

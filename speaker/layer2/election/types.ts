@@ -1,11 +1,4 @@
-/**
- * The types of the election for one address, a state machine that chooses the holder (the node that announces the
- * address): its inputs, its effects (actions for the caller to carry out), and its view of the speaker that it runs in.
- *
- * "The record" is `VirtualIP.status.holder`, and its epoch is a counter that rises with every write. Candidates are the
- * nodes that may become the holder, and a peer is any other node. "The worker" is the thread that replies to ARP and
- * NDP. A foreign host is one outside the cluster.
- */
+/** The election's inputs and effects, and its view of the speaker that it runs in. */
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -24,22 +17,16 @@ export type Input =
   | { readonly type: "written"; readonly epoch: number; readonly result: WriteResult }
   /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
-  /**
-   * This node received an ARP or NDP frame about the address from `mac`. `how` says what the sender did:
-   * - "announcement": it announced the address.
-   * - "probe": it probed the address, to see whether any host uses it.
-   * - "answer": it replied to this node's probe.
-   * - "instead": it replied to a probe that this node meant for the unresponsive holder, so it has taken over.
-   */
+  /** This node received a frame about the address from `mac`. */
   | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
   /**
    * While this process was stalled, the host with this MAC announced the address. The worker has therefore stopped
-   * replying for the address without being told to.
+   * replying for the address by itself.
    */
   | { readonly type: "lost"; readonly mac: string }
   /** A node that was unresponsive for a while is replying again. */
   | { readonly type: "back" }
-  /** This process stalled, so the worker sends no replies until it is told to resume. */
+  /** This process stalled, so the worker has fenced itself. */
   | { readonly type: "fenced" }
   /** The view or the candidates changed, or a timer is due. */
   | { readonly type: "tick" };
@@ -89,7 +76,6 @@ export type Effect =
       readonly type: "condition";
       readonly name: string;
       readonly uid: string;
-      /** The status condition to set on the VirtualIP. Unrelated to claiming an address. */
       readonly claim: DesiredCondition;
       /** The object's current conditions. */
       readonly conditions: readonly Condition[];
@@ -163,10 +149,7 @@ export interface SpeakerView {
   readonly handOversInFlight: ReadonlyMap<string, number>;
   /** The number of addresses that this node has taken over and announces, although their records do not name it yet. */
   readonly unrecordedCount: number;
-  /**
-   * The worker is sent numbered lists of the addresses to reply for. `nextGeneration` is the number of the next list,
-   * and `appliedGeneration` is that of the last list that the worker has confirmed.
-   */
+  /** The generations of the next table to be sent to the worker, and of the last one that it has confirmed. */
   readonly nextGeneration: number;
   readonly appliedGeneration: number;
 }

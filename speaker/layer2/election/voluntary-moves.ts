@@ -1,7 +1,6 @@
 /**
- * Voluntary moves: the holder (the node that announces an address) hands the address over although it could keep it,
- * because the pool prefers another node or the holder's node has a fault. It does so by writing a candidate (a node
- * that may announce the address) into the record, `VirtualIP.status.holder`.
+ * Voluntary moves: the holder hands the address over although it could keep it, because the pool prefers another node
+ * or the holder's node has a fault.
  *
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
@@ -22,16 +21,13 @@ const MAX_PREFERRED_CANDIDATES = 3;
 export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
-  // A demoted candidate may announce but is unhealthy, for example not Ready or without a working kube-proxy.
   const isHealthy: CandidateFilter = (candidate) => !candidate.demoted;
   const healthy = isAboutToLoseEndpoints(context) ? bestSuccessor(context, isHealthy) : undefined;
   if (healthy !== undefined) {
     handOverTo(context, healthy, "hand-over-node-not-ready");
     return;
   }
-  // `lastResort` is higher for a Node with the annotation berth.dev/drained or the label
-  // exclude-from-external-load-balancers. The address moves to a node with a higher value only if this node is
-  // isolated, which means that no host replies to its probes.
+  // The address moves to a node that is drained or has the exclude label only if this node is isolated.
   const isEligible: CandidateFilter = (candidate) =>
     isHealthy(candidate) && (own.isolated || candidate.lastResort <= own.lastResort);
   const fault = announcingInterfaceFault(context) ?? isolationFault(context, own);
@@ -47,7 +43,6 @@ export function considerVoluntaryMove(context: ElectionContext): void {
  * NotReady, and another may become Ready before the holder's does.
  */
 function isAboutToLoseEndpoints(context: ElectionContext): boolean {
-  // `isLocal` means externalTrafficPolicy Local, and `isReady` that this node's Node object is Ready.
   return context.placement.eligibility.isLocal && !context.placement.eligibility.isReady;
 }
 
@@ -71,7 +66,6 @@ function handOverIfFaultPersists(
   // move, the backoff applies as well.
   const { count, atMs } = recentVoluntaryMoves(context);
   const notBeforeMs = count === 0 ? 0 : atMs + voluntaryBackoffMs(count - 1);
-  // `isDueElseWake` returns whether that time has come, and otherwise sets a timer for it.
   if (isDueElseWake(context, Math.max(state.fault.sinceMs + faultDelayMs(fault), notBeforeMs)))
     handOverTo(context, next, fault);
 }

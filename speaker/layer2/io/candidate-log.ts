@@ -1,7 +1,4 @@
-/**
- * Logs at debug level the candidates of each address (the nodes that may announce it), best first, and why the other
- * nodes are excluded.
- */
+/** Logs at debug level the candidates of each address, best first, and why the other nodes are excluded. */
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { joinFirst } from "../../../lib/model/text.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
@@ -38,7 +35,6 @@ export class CandidateLog {
         this.#lastLogged.delete(name);
         continue;
       }
-      // `fault` is a network problem of a node that can still announce, such as an unresponsive gateway.
       const candidateTexts = bestCandidates(placement, LOGGED_NODES_MAX).map(({ node, fault }) =>
         fault === undefined ? node : `${node} (${fault})`,
       );

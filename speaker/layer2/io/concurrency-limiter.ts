@@ -1,7 +1,6 @@
 /**
- * The limit on concurrent API calls that read or write `VirtualIP.status.holder`, the record of which node announces an
- * address. When a node dies, Berth's agents on the other nodes make such calls for hundreds of addresses. Those calls
- * must not delay an agent's renewals of its own Lease.
+ * The limit on concurrent API calls that read or write holder records. When a node dies, the other speakers make such
+ * calls for hundreds of addresses. Those calls must not delay a speaker's renewals of its own Lease.
  */
 export const CONCURRENT_RECORD_CALLS_MAX = 32;
 

@@ -1,9 +1,4 @@
-/**
- * The layer 2 metrics of the speaker, Berth's process on each node. A node "announces" an address by replying to ARP
- * and NDP for it, which is done by a thread called the frame worker. The worker "fences" itself (stops replying) after
- * a stall, since another node may have taken over. An address's "epoch" is a counter that rises each time its
- * announcing node changes. A "peer" is another node.
- */
+/** The speaker's layer 2 metrics. */
 import { counter, gauge, histogram } from "../../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../reasons.ts";
 import { FENCE_REASONS } from "../worker/fence.ts";
@@ -47,7 +42,6 @@ export const isolated = gauge(
   "berth_speaker_isolated_interfaces",
   "Interfaces on which other hosts have stopped replying to this node, which suggests a dead cable or switch port. This node does not take over addresses on them",
 );
-/** Counts the peers that declared this running node dead, took over its addresses, and have not replied to it since. */
 export const brokenPathsGauge = gauge(
   "berth_speaker_broken_paths",
   "Other nodes to which the network path seems broken: they wrongly declared this node dead, and do not reply to this node's ARP or NDP probes",

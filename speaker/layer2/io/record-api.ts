@@ -1,7 +1,6 @@
 /**
  * The speaker's API calls for VirtualIPs: reading one, writing its holder record by compare-and-set, and writing its
- * conditions. The holder record (`status.holder`) names the node that announces the address, and has an epoch, a
- * counter that rises with each change of holder. Each function makes one request and takes no decisions.
+ * conditions. Each function makes one request and takes no decisions.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
@@ -12,7 +11,6 @@ import { holderJson, parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Effect, ReadResult, WriteResult } from "../election/types.ts";
 
-/** The decision logic of the speaker (Berth's per-node process) does no I/O. It requests I/O by returning "effects". */
 export type CompareAndSet = Extract<Effect, { type: "compare-and-set" }>;
 type ConditionEffect = Extract<Effect, { type: "condition" }>;
 
@@ -53,7 +51,6 @@ export async function readRecord(api: KubeApi, name: string): Promise<RecordResp
 export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json {
   const holder = holderJson({ ...effect.holder, since: nowText });
   const testUid = { op: "test", path: "/metadata/uid", value: effect.uid };
-  // `fromEpoch` is the epoch that the record must still have. It is undefined if there is no record yet.
   if (effect.fromEpoch !== undefined) {
     const testEpoch = { op: "test", path: "/status/holder/epoch", value: effect.fromEpoch };
     return [testUid, testEpoch, { op: "replace", path: "/status/holder", value: holder }];
@@ -91,9 +88,8 @@ export async function writeRecord(
 }
 
 /**
- * Sets a condition on the VirtualIP. `effect.claim` is the desired condition, and `effect.conditions` are the current
- * ones. Uses server-side apply with one field manager per condition type, so that writers do not erase each other's
- * conditions.
+ * Sets a condition on the VirtualIP. Uses server-side apply with one field manager per condition type, so that writers
+ * do not erase each other's conditions.
  */
 export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
   const { name, uid, claim } = effect;

@@ -1,7 +1,6 @@
 /**
- * Runs the main loop of the speaker, Berth's agent on each node: collects inputs, calls the pure function `stepSpeaker`
- * once per turn of the event loop, and executes the effects (actions such as API calls) that it returns, in order.
- * Inputs are only queued when they arrive, so many that arrive together cost a single step.
+ * Runs the speaker's core: collects inputs, calls `stepSpeaker` once per turn of the event loop, and executes the
+ * effects in order. Inputs are only queued when they arrive, so many that arrive together cost a single step.
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -10,15 +9,7 @@ import { initialSpeakerState } from "../node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
 
-/**
- * One executor per effect type. The result of an effect comes back later as an input.
- * - "compare-and-set" and "read" access a VirtualIP's `status.holder`, which names the node that announces the address.
- * - "condition" writes a condition to a VirtualIP's status.
- * - "relist" lists watched objects again, because a watch has stopped delivering events.
- * - "worker" sends a message to the thread that replies to ARP and NDP.
- * - "node-info" publishes this node's interfaces and health in its Lease.
- * - "heartbeat" tells the code that renews the Lease that shutdown has begun, or to release the Lease.
- */
+/** One executor per effect type. The result of an effect comes back later as an input. */
 export type Executors = {
   readonly [K in SpeakerEffect["type"]]: (effect: Extract<SpeakerEffect, { type: K }>, state: SpeakerState) => void;
 };
@@ -41,7 +32,6 @@ export interface RunnerOptions {
 
 export class Runner {
   readonly #options: RunnerOptions;
-  /** Each step returns the time at which it wants to run again. This timer triggers that next step. */
   readonly #alarm: WakeTimer;
   /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];

@@ -1,9 +1,4 @@
-/**
- * Exports the state of the speaker (Berth's agent on this node) as gauges, and logs the changes that need attention:
- * - verdicts: findings that a peer (another node) or a gateway no longer replies to probes;
- * - isolated interfaces, on which no other host replies;
- * - broken paths: a peer has wrongly declared this node dead, and does not reply to this node's probes.
- */
+/** Exports the speaker's state as gauges, and logs changes of verdicts, isolated interfaces and broken paths. */
 import { addToCount } from "../../../lib/collections/counts.ts";
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
@@ -27,16 +22,14 @@ export class StateReporter {
   readonly #log: Logger;
   /** The isolated interfaces at the last update, joined by commas; "" if there were none. */
   #isolatedOn = "";
-  /**
-   * The broken paths at the last update. Each is a `pathKey`: a peer's name and the local interface that leads to it.
-   */
+  /** The keys of the broken paths at the last update. */
   #brokenPaths: readonly string[] = [];
   #verdicts: Verdicts = new Map();
   /** The addresses at the last update. */
   #addresses: SpeakerState["addresses"] = new Map();
   /** The number of those that this node announces, and of the announced ones that a foreign host also uses. */
   readonly #counts = { held: 0, contested: 0 };
-  /** The number of announced addresses, by the epoch of their holder record. The epoch rises with every write. */
+  /** The number of announced addresses, by the epoch of their holder record. */
   readonly #countByEpoch = new Map<number, number>();
 
   constructor(log: Logger) {
@@ -44,7 +37,6 @@ export class StateReporter {
   }
 
   update(state: SpeakerState): void {
-    // `acting`: this process holds its node's Lease, and so is the node's active speaker.
     actingGauge.set({}, state.view.acting ? 1 : 0);
     this.#reportAddresses(state.addresses);
     unresponsivePeers.set({}, state.verdicts.size);

@@ -27,8 +27,8 @@ import { groupBitsOfKey, interfaceIndexOfKey, MEMBERSHIP_BYTES, planGroups, writ
 import { MldListeners } from "./mld-listeners.ts";
 
 /**
- * As many joins and leaves as fit in one MLD report. The rest wait for the next iteration of the worker thread's poll
- * loop, which calls `step`.
+ * As many joins and leaves as fit in one MLD report. The rest wait for the next iteration of the worker's poll loop,
+ * which calls `step`.
  */
 const CHANGES_PER_ITERATION = RECORDS_PER_REPORT;
 const RETRY_MS = 1000;
@@ -41,10 +41,7 @@ export class GroupMembership {
    * by GROUPS_PER_SOCKET.
    */
   readonly #sockets = new Map<number, number>();
-  /**
-   * The socket number of each joined group, by group key. A key is one number that encodes an interface index and the
-   * low 24 bits of the group's address (`GroupBits`).
-   */
+  /** The socket number of each joined group, by `groupKey`. */
   readonly #joined = new Map<number, number>();
   #wanted: ReadonlySet<number> = new Set();
   /** When groups next have to be joined or left. Infinity if none do. */

@@ -29,7 +29,6 @@ export function groupKey(interfaceIndex: number, address: Uint8Array): number {
   return makeGroupKey(interfaceIndex, low);
 }
 
-/** `GroupBits` is the low 24 bits of a solicited-node group's address, which identify the group. */
 function makeGroupKey(interfaceIndex: number, bits: GroupBits): number {
   return interfaceIndex * 0x100_0000 + bits;
 }

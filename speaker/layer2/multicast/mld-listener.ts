@@ -1,8 +1,7 @@
 /**
  * The MLD listener state machine for one interface (RFC 3810 section 6). It reports joined and left groups and responds
  * to queries, so that snooping switches forward neighbour solicitations. It falls back to MLDv1 when it receives an
- * MLDv1 query (section 8.2.1). It only handles solicited-node groups, without source filters. A group is identified by
- * the low 24 bits of its address (`GroupBits`).
+ * MLDv1 query (section 8.2.1). It only handles solicited-node groups, without source filters.
  *
  *     join         → reported at once, then robustness - 1 more times, each within a second
  *     leave        → the same, but batched briefly first, since nothing waits for it
@@ -198,7 +197,6 @@ function onQuery(state: ListenerState, query: MldQuery, now: number): ListenerSt
 
 /**
  * Schedules a response at a random time within `maxMs`. One that is already due sooner is kept (RFC 3810 section 6.2).
- * `group` is "all" for a general query, and "other" for a group that is not a solicited-node group.
  */
 function scheduleResponse(state: ListenerState, group: MldQuery["group"], maxMs: number, now: number): ListenerState {
   if (state.joined.size === 0 || (group !== "all" && (group === "other" || !state.joined.has(group)))) return state;

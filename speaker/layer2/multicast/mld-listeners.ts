@@ -1,6 +1,5 @@
 /**
- * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports. Berth joins
- * only solicited-node groups, and identifies each by its low 24 bits (`GroupBits`).
+ * Runs the MLD listeners of all interfaces: passes them queries and group changes, and sends their reports.
  *
  * Berth does not report leaving a group that is still in the network device's multicast filter, because something else
  * on this node needs that group. The kernel may need it for one of its own addresses, or a new Berth process may need
@@ -85,7 +84,7 @@ export class MldListeners {
     return added;
   }
 
-  /** Tells the interface's listener which groups Berth has joined or left, so that it sends MLD reports for them. */
+  /** Sends MLD reports for the groups that Berth has joined or left on the interface. */
   changeGroups(index: number, join: readonly GroupBits[], leave: readonly GroupBits[], now: number): void {
     const iface = this.#findInterface(index);
     if (iface !== undefined) this.#step(iface, { type: "change", join, leave }, now);
@@ -99,7 +98,7 @@ export class MldListeners {
     else this.#sockets.malformedSenders.record(query.reason, bytes, offset, end);
   }
 
-  /** Tells every listener that received frames were dropped, so it may have missed a query. */
+  /** Received frames were dropped, so every listener may have missed a query. */
   onFramesLost(now: number): void {
     for (const index of this.#listeners.keys()) {
       const iface = this.#findInterface(index);

@@ -1,9 +1,6 @@
 /**
  * Applies a batch of inputs to the speaker's state and notes which addresses are affected. No decisions are made here:
- * inputs for one address are queued for its election, the state machine that decides whether this node announces it.
- *
- * The "worker" is the thread that replies to ARP and NDP and probes peers (other nodes). A "verdict" is its finding
- * that a peer is unresponsive. A "path" is one peer as reached through one local interface.
+ * inputs for one address are queued for its election.
  */
 
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
@@ -37,14 +34,10 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
     state: before,
     effects: [],
     inputs: new Map(),
-    /** The VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
     stalePlacements: new Set(),
-    /** The VirtualIPs whose election must run. */
     due: new Set(),
     shutdownRequested: false,
-    /** The progress of shutdown, as reported by the code that renews this node's Lease. */
     events: [],
-    /** Set if the worker "fenced" itself (stopped replying after a stall). The number identifies that stop. */
     fence: undefined,
   };
   for (const input of inputs) applyInput(batch, input, now);
@@ -56,16 +49,6 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
   return batch;
 }
 
-/**
- * The less obvious inputs are:
- * - "lease": an input for the state machine that tracks which peers still renew their Leases.
- * - "own-lease": whether this process holds its node's Lease. "lease-event": the progress of shutdown on that Lease.
- * - "api", "proxy": whether the API server is reachable, and whether kube-proxy is ready.
- * - "uplink": the interfaces whose gateway has stopped replying to pings.
- * - "next-addresses": what each pool will allocate next. The `scan` probes these addresses to find hosts outside the
- *   cluster that use them.
- * - "read", "written": the results of API calls for a VirtualIP's `status.holder`. `epoch` is its change counter.
- */
 function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
   switch (input.type) {
     case "virtual-ip":
@@ -166,13 +149,11 @@ function requestRelist(batch: Batch, now: number): void {
   batch.effects.push({ type: "relist", all });
 }
 
-/** Tracks whether this process is "acting": named in its node's Lease, and so allowed to announce addresses. */
 function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-lease" }>, now: number): void {
   const { phase, adopted } = input;
   const before = batch.state.ownLease;
   if (phase === "acting") {
-    // `adopted` means that this process inherited the addresses of the previous one on this node. It describes how the
-    // process began to act, so a repeated "acting" event changes neither it nor `sinceMs`.
+    // `adopted` describes how the process began to act, so a repeated "acting" event changes neither it nor `sinceMs`.
     const sinceMs = before.phase === "acting" ? before.sinceMs : now;
     batch.state = {
       ...batch.state,
@@ -183,17 +164,6 @@ function onOwnLease(batch: Batch, input: Extract<SpeakerInput, { type: "own-leas
   }
 }
 
-/**
- * The less obvious messages are:
- * - "heard": another host announced, replied for or probed an address. `how` says which.
- * - "announced": other hosts announced addresses that this node does not hold.
- * - "lost": the worker stopped replying for addresses that a peer announced while this process was stalled.
- * - "hearing": whether any host replies on an interface (`hears`), and the time since the last reply (`quietMs`).
- * - "probed": the MACs that replied to a probe. A probe that is not in `state.probes` belongs to the scan of free
- *   addresses, and a MAC that is not in `macOwners` belongs to a host outside the cluster.
- * - "met": a peer replied on a path for the first time. "back": an unresponsive peer replies again.
- * - "one-segment": two local interfaces turned out to be on the same L2 segment.
- */
 function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;
   switch (message.type) {
@@ -226,9 +196,8 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
     case "fenced":
       batch.fence = message.fence;
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
-      // The worker stopped replying ("fenced" itself) after a stall. During a long stall this node may have missed
-      // peers' Lease renewals. "pulse-lost" reports an outage of the Lease watch, so that their Leases do not count as
-      // expired.
+      // During a long stall this node may have missed peers' Lease renewals. Treat it as an outage of the Lease watch,
+      // so that their Leases do not count as expired.
       if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
       return;
     case "announced":
@@ -273,7 +242,6 @@ function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>):
   const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
   const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
   const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);
-  // A path is suspected to be broken if the peer took over this node's addresses and has not replied since.
   const brokenPaths = keepPathsWithCarrier(state.brokenPaths, interfaces);
   const local = localAddresses(message.links);
   batch.state = {
@@ -329,8 +297,8 @@ function updateKernelAddresses(batch: Batch, before: SpeakerState): void {
 }
 
 /**
- * The worker has confirmed that it uses this generation (version) of the table of addresses to announce. Wakes the
- * elections that were waiting for that before reporting that this node started or stopped announcing.
+ * Wakes the elections that were waiting for the worker to confirm this generation before reporting that this node
+ * started or stopped announcing.
  */
 function onTableApplied(batch: Batch, generation: number): void {
   const before = batch.state.appliedGeneration;

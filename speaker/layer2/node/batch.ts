@@ -9,26 +9,16 @@ import type { SpeakerEffect, SpeakerState } from "./state.ts";
 export interface Batch {
   state: SpeakerState;
   readonly effects: SpeakerEffect[];
-  /**
-   * The events to pass to each VirtualIP's election, in arrival order. An election decides whether this node announces
-   * the address. Bounded by the size of the batch.
-   */
+  /** The events to pass to each VirtualIP's election, in arrival order. Bounded by the size of the batch. */
   readonly inputs: Map<string, Input[]>;
-  /** VirtualIPs whose placement (the nodes and interfaces that may announce the address) must be recomputed. */
+  /** VirtualIPs whose placement must be recomputed. */
   readonly stalePlacements: Set<string>;
   /** VirtualIPs whose election must run. */
   readonly due: Set<string>;
   shutdownRequested: boolean;
-  /**
-   * Events from the code that renews this node's Lease. They report how far shutdown has got, for example that the
-   * Lease has been passed to the process that replaces this one.
-   */
+  /** The heartbeat's reports on how far shutdown has got. */
   readonly events: LeaseEvent[];
-  /**
-   * Set if the thread that replies to ARP and NDP has fenced itself, which means that it stopped replying after a
-   * stall. The number identifies that fence. The main thread lifts the fence by sending the number back in a `resume`
-   * message.
-   */
+  /** The number of the fence, if the worker has fenced itself. */
   fence: number | undefined;
 }
 

@@ -1,8 +1,5 @@
 /**
- * Each address has its own election, a state machine that decides whether this node announces it and returns effects
- * (actions to perform). This file converts those into effects of the whole speaker (Berth's agent on this node): it
- * picks the interfaces to announce on, and assigns IDs to ARP and NDP probes. Announcements and probes go to the
- * worker, the thread that sends the frames.
+ * Converts the elections' effects into the speaker's: picks the interfaces to announce on, and assigns IDs to probes.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -24,15 +21,10 @@ export interface EffectSink {
   readonly kubeletsToCheck: Set<string>;
 }
 
-/**
- * Converts one election effect into speaker effects, and adds them to `sink`. `placement` says which nodes and
- * interfaces may announce the address.
- */
+/** Converts one election effect into speaker effects, and adds them to `sink`. */
 export function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
   const { effects, probeRegistry } = sink;
   switch (effect.type) {
-    // "announce" sends a gratuitous ARP or unsolicited NA. "started-announcing" only reports that the address moved
-    // here.
     case "announce":
     case "started-announcing":
       // Announcing started and stopped within one batch, so there is nothing to send or report.

@@ -1,9 +1,4 @@
-/**
- * Schedules the scan of free addresses. The controller publishes the addresses that it will allocate next
- * (`scan.next`). The speakers (Berth's processes on the nodes) divide them among themselves and probe them by ARP or
- * NDP, so that the controller can skip those used by foreign hosts (hosts outside the cluster). This node's share is
- * its scan "targets".
- */
+/** Schedules this node's share of the scan of free addresses (scan/scan.ts). */
 import { listClusterNodes } from "../candidates/placement.ts";
 import { setScanTargets, startScanBatch } from "../scan/scan.ts";
 import { selectScanTargets } from "../scan/targets.ts";
@@ -16,7 +11,7 @@ import type { SpeakerEffect, SpeakerState } from "./state.ts";
  */
 const BUSY_RETRY_MS = 1_000;
 
-/** Asks the worker thread to send the scan's next probes, if they are due. */
+/** Asks the worker to send the scan's next probes, if they are due. */
 export function probeFreeAddresses(state: SpeakerState, now: number, effects: SpeakerEffect[]): SpeakerState {
   if (now < nextScanAt(state)) return state;
   // `state.probes` holds the pending probes for addresses about to be announced. The scan's probes are not in it.
@@ -30,7 +25,6 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
     return vip !== undefined && vip.quarantine === undefined;
   };
   const { scan, probes } = startScanBatch(state.scan, firstId, isAllocated, now);
-  // `from` is the probe's source address. It is undefined if this node has no address in the target's network.
   for (const [index, { address, interface: name, from }] of probes.entries())
     effects.push({ type: "worker", message: { type: "probe", id: firstId + index, address, interface: name, from } });
   return { ...state, scan, lastProbeId: state.lastProbeId + probes.length };
@@ -43,7 +37,6 @@ export function probeFreeAddresses(state: SpeakerState, now: number, effects: Sp
 export function updateScanTargets(state: SpeakerState, now: number): SpeakerState {
   const { node, interfaces, segments, peers, scan } = state;
   if (scan.areTargetsCurrent || now < nextScanAt(state) || state.probes.size > 0) return state;
-  // The name of the L2 segment that a node's interface is on.
   const segmentOf = (nodeName: string, name: string) =>
     (nodeName === node ? segments : peers.get(nodeName)?.segments)?.[name];
   const nodes = listClusterNodes(clusterSnapshot(state), peers.values());

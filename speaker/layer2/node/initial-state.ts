@@ -9,12 +9,6 @@ import { INITIAL_SCAN } from "../scan/scan.ts";
 import type { SpeakerState } from "./state.ts";
 import { initialView } from "./view.ts";
 
-/**
- * state.ts explains each field.
- * @param instance the ID of this speaker process
- * @param announcesDespiteExcludeLabel whether this node may announce addresses as a last resort while it has the
- * exclude-from-external-load-balancers label
- */
 export function initialSpeakerState(
   node: string,
   instance: string,

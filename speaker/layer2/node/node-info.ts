@@ -1,7 +1,6 @@
 /**
- * Builds the node info that this speaker publishes in its Lease. The other speakers (its peers) read the node's
- * interfaces and health there. The controller reads the results of the scan, in which this speaker probes unallocated
- * addresses to find foreign hosts (hosts outside the cluster) that use them.
+ * Builds the node info that this speaker publishes in its Lease. Peers read the node's interfaces and health there, and
+ * the controller reads the results of the scan.
  */
 
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
@@ -20,7 +19,6 @@ import type { SpeakerState } from "./state.ts";
  * yet.
  */
 export function changedNodeInfo(before: SpeakerState, state: SpeakerState): SpeakerNodeInfo | undefined {
-  // For each interface, whether other hosts reply to probes on it.
   const connectivity = connectivityToPublish(state);
   const gone = gonePeers(state.verdicts);
   const isSame =
@@ -34,20 +32,15 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
     gone.join() === gonePeers(before.verdicts).join() &&
     (!conflictsChanged(before, state) || hasScanFindings(state) === hasScanFindings(before)) &&
     sameConnectivity(connectivity, connectivityToPublish(before));
-  // `linksLoaded` means that the interfaces have been read from the kernel.
   if (!state.linksLoaded || (before.linksLoaded && isSame)) return undefined;
   const { hosts: macs, unanswered } = state.scan;
   return {
     interfaces: publishedInterfaces(state),
-    /** kube-proxy is healthy, or is not installed. */
     proxyReady: state.proxyReady,
-    /** The Service addresses for which this node's kernel replies to ARP or NDP by itself. */
     kernelOwnedAddresses: [...state.kernelOwnedAddresses],
-    /** The interfaces whose gateway has stopped replying. */
     uplinkLost: [...state.uplinkLost],
     segments: state.segments,
     connectivity,
-    /** Whether the node may announce as a last resort while it has the exclude-from-external-load-balancers label. */
     announcesDespiteExcludeLabel: state.announcesDespiteExcludeLabel,
     foreignHosts: hasScanFindings(state) ? { instance: state.instance, macs, unanswered } : undefined,
     gonePeers: gone.length === 0 ? undefined : { instance: state.instance, nodes: gone },
@@ -65,9 +58,8 @@ function gonePeers(verdicts: Verdicts): readonly string[] {
 /**
  * Whether the scan's results are worth a Lease write. They are if the scan found a foreign host.
  *
- * `scan.unanswered` lists the pools in which a probe got no reply. That proves that no host replies for the whole pool
- * by proxy ARP. The controller needs this proof only while some address, free or assigned, conflicts with a foreign
- * host.
+ * A pool in `scan.unanswered` proves that no host replies for the whole pool by proxy ARP. The controller needs this
+ * proof only while some address, free or assigned, conflicts with a foreign host.
  */
 function hasScanFindings({ scan, vips }: SpeakerState): boolean {
   if (Object.keys(scan.hosts).length > 0) return true;
@@ -89,10 +81,8 @@ export function publishedInterfaces(state: SpeakerState): readonly InterfaceInfo
 }
 
 /**
- * Names the L2 segment of each interface after the alphabetically first node known on it, so that nodes which reach
- * each other publish the same name. Also drops peers that no longer have a Lease from `reachedPaths`, which records
- * which peers have replied on which local interface. If the names are unchanged, `segments` stays the same object,
- * because callers detect changes by reference.
+ * Updates the segment names (peers/segment-names.ts), and drops peers that no longer have a Lease from `reachedPaths`.
+ * If the names are unchanged, `segments` stays the same object, because callers detect changes by reference.
  */
 export function updateSegmentNames(before: SpeakerState, state: SpeakerState): SpeakerState {
   const { node, interfaces, peerLeases } = state;

@@ -1,10 +1,8 @@
 /**
- * Recomputes the placement of addresses: which nodes may announce each one, in which order, and on which interfaces
- * this node could. All placements are recomputed when anything about a node changed, otherwise only those affected by
- * the latest inputs.
+ * Recomputes placements. All are recomputed when anything about a node changed, otherwise only those affected by the
+ * latest inputs.
  *
- * The same changes affect the scan, which probes the addresses that the controller will allocate next (`scan.next`) to
- * find hosts that already use them.
+ * The same changes affect the scan of free addresses.
  */
 import { addToCount } from "../../../lib/collections/counts.ts";
 import { withChanges } from "../../../lib/collections/sharded-map.ts";
@@ -86,15 +84,8 @@ function retargetScan({ scan, interfaces }: SpeakerState, nextAddressesChanged: 
 }
 
 /**
- * Whether anything changed that affects which nodes may announce an address, or their order. The less obvious inputs:
- * - `sameSegmentPairs`: the pairs of local interfaces that share an L2 segment.
- * - `kernelOwnedAddresses`: Service addresses for which this node's kernel replies by itself.
- * - `proxyReady`: whether kube-proxy is healthy on this node.
- * - `uplinkLost`: the local interfaces whose gateway has stopped replying.
- * - `reversePathDrops`: by interface, the clients whose packets the kernel's rp_filter drops.
- * - `connectivity`: for each interface, whether any other host replies to this node's probes.
- * - `peerLeases`: the speakers' Leases, including this node's own. An interface that has regained connectivity counts
- *   as working only once this node's Lease says so too.
+ * Whether anything changed that affects which nodes may announce an address, or their order. `peerLeases` matters
+ * because an interface that has regained connectivity counts as working only once this node's Lease says so too.
  */
 function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
@@ -114,21 +105,18 @@ function clusterChanged(before: SpeakerState, state: SpeakerState): boolean {
   );
 }
 
-/** `eligibility.segments` lists the local interfaces that can announce the address, grouped by L2 segment. */
 function hasSameInterfaces(before: Placement | undefined, after: Placement | undefined): boolean {
   return JSON.stringify(before?.eligibility.segments) === JSON.stringify(after?.eligibility.segments);
 }
 
 /**
- * The worker (the thread that owns the packet sockets) listens on every interface where an address may be announced or
- * scanned. If this function changes that list, the caller sends it to the worker at once, before any announcement on a
- * new interface.
+ * The worker listens on every interface where an address may be announced or scanned. If this function changes that
+ * list, the caller sends it to the worker at once, before any announcement on a new interface.
  */
 function updateListenInterfaces(state: SpeakerState, now: number): SpeakerState {
   const interfaces = [...new Set([...state.interfaceUsage.keys(), ...state.scan.interfaces])].sort();
   if (interfaces.join(" ") === state.listening.interfaces.join(" ")) return state;
   const connectivity = trackInterfaces(state.connectivity, interfaces, now);
-  // `listening` is the list that was last sent to the worker. `isStale` is false because the caller sends this one now.
   // The Placer has a copy of the old `connectivity`.
   return { ...state, connectivity, placer: undefined, listening: { interfaces, isStale: false, sentMs: now } };
 }

@@ -1,11 +1,4 @@
-/**
- * Runs the election for each address that has new inputs or a due timer. An election is a state machine that decides
- * whether this node announces the address, and keeps the holder record (`VirtualIP.status.holder`, which names the
- * announcing node) up to date. If needed, this file then rebuilds the table of addresses that the worker thread replies
- * for.
- *
- * An address's `Placement` lists the nodes that may announce it, and this node's usable interfaces for it.
- */
+/** Runs the election of each address that has new inputs or a due timer, and rebuilds the worker's table if needed. */
 import { withChanges } from "../../../lib/collections/sharded-map.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -23,7 +16,7 @@ import { hasHolderAnnounced } from "./watch-plan.ts";
 interface ElectionsResult {
   readonly state: SpeakerState;
   readonly effects: readonly SpeakerEffect[];
-  /** The watch plan (the hosts that this node probes to detect failures) may have changed. */
+  /** The watch plan may have changed. */
   readonly watchPlanStale: boolean;
 }
 
@@ -37,11 +30,9 @@ interface AddressResult {
 
 /**
  * Runs the elections in name order, so that equal inputs give equal effects. The worker's address table gets a new
- * generation (version number) whenever this node starts or stops announcing an address. If it stops and starts again in
- * one call, the table is unchanged but still gets a new generation. The election may be waiting for the worker to
- * confirm that generation.
- * @param state the whole state of the speaker, Berth's process on this node
- * @param view the part of that state that every election may read
+ * generation whenever this node starts or stops announcing an address. If it stops and starts again in one call, the
+ * table is unchanged but still gets a new generation. The election may be waiting for the worker to confirm that
+ * generation.
  * @param due the names of the VirtualIPs whose elections must run
  * @param interfacesChanged the table must be rebuilt even if no election changes anything
  */
@@ -55,10 +46,8 @@ export function runElections(
 ): ElectionsResult {
   if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
   const changes: Changes = { addresses: new Map(), wakeTimes: new Map(), vipNames: new Map() };
-  // Gives each ARP or NDP probe of an election a node-wide ID, so that its result can be routed back to that election.
   const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
-  // `routeEffect` converts each election's effects (the actions that it requests) and collects them in `sink`.
   const sink: EffectSink = { effects, probeRegistry, declaredUnreachableBy: new Set(), kubeletsToCheck: new Set() };
   const moving = [...state.inTransition].flatMap((name) => state.addresses.get(name) ?? []);
   const handOversInFlight = countHandOversInFlight(moving, state.node, now);
@@ -103,8 +92,6 @@ export function runElections(
     changes.addresses.set(name, result.address);
     changes.wakeTimes.set(name, result.wakeAt === Number.POSITIVE_INFINITY ? undefined : result.wakeAt);
   }
-  // A peer may have taken addresses over because its probes to this node went unanswered. The network path between the
-  // two nodes may then work in one direction only.
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
   const { kubeletChecks, toRead } = requestKubeletReads(state, sink.kubeletsToCheck, now);
   for (const node of toRead) effects.push({ type: "read-kubelet-lease", node });
@@ -192,9 +179,7 @@ function countUnrecorded(addresses: Iterable<AddressState>): number {
   return count;
 }
 
-/**
- * Counts, by receiving node, the addresses that this node is handing over (moving to another node in a planned way).
- */
+/** Counts, by receiving node, the addresses that this node is handing over. */
 function countHandOversInFlight(addresses: Iterable<AddressState>, node: string, now: number): Map<string, number> {
   const count = new Map<string, number>();
   for (const address of addresses) moveCount(count, undefined, handOverTarget(address, node, now));

@@ -1,10 +1,6 @@
 /**
- * The complete state of one node's speaker as an immutable value, with its inputs and effects (actions to perform).
- * step.ts has the transition function. Times are in monotonic milliseconds.
- *
- * Each address has an election, a state machine that decides whether this node announces it. The "worker" is the thread
- * that replies to ARP and NDP. It also runs the failure detector, which probes peers (other nodes). A "path" is one
- * peer as reached through one local interface.
+ * The complete state of one node's speaker as an immutable value, with its inputs and effects. step.ts has the
+ * transition function. Times are in monotonic milliseconds.
  *
  * The maps with an entry per API object are updated with `withChanges`, which does not copy them whole. Their iteration
  * order is arbitrary.
@@ -44,10 +40,6 @@ export interface SpeakerState {
    * addresses that no other node can announce.
    */
   readonly announcesDespiteExcludeLabel: boolean;
-  /**
-   * Whether this process is waiting for its node's Lease, holds it or has lost it. It may announce only while it holds
-   * it.
-   */
   readonly ownLease: OwnLease;
   readonly apiUp: boolean;
   /** The initial lists of all watches have arrived. */
@@ -103,9 +95,7 @@ export interface SpeakerState {
   readonly peers: Peers;
   /** Whether the kubelets of peers with an expired Lease still renew theirs. */
   readonly kubeletChecks: KubeletChecks;
-  /**
-   * The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a host outside the cluster.
-   */
+  /** The node that owns each MAC, from all Leases of the last hour. Any other MAC belongs to a foreign host. */
   readonly macOwners: ReadonlyMap<string, string>;
   /** For each local interface, whether any host replies to the probes that this node sends on it. */
   readonly connectivity: Connectivity;
@@ -114,12 +104,9 @@ export interface SpeakerState {
    * segment derive the same name for it.
    */
   readonly segments: Readonly<Record<string, string>>;
-  /** The failure detector's current findings that a peer is unresponsive, by path. */
+  /** The failure detector's current verdicts. */
   readonly verdicts: Verdicts;
-  /**
-   * Paths that may work in one direction only: the peer declared this node dead and took its addresses, and has not
-   * replied since.
-   */
+  /** See peers/broken-paths.ts. */
   readonly brokenPaths: BrokenPaths;
   /** The probing of the addresses that will be allocated next, to find hosts that already use them. */
   readonly scan: ScanState;
@@ -127,16 +114,12 @@ export interface SpeakerState {
   readonly probesAllPeers: boolean;
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
-  /**
-   * `text` is the list of hosts to probe that was last sent to the failure detector, as JSON. The list must be
-   * recomputed by `wakeAt`.
-   */
+  /** The last watch plan as JSON, and when it must be recomputed. */
   readonly sentWatchPlan: { readonly text: string; readonly wakeAt: number };
   /** The node-wide state that the elections last saw. When it changes, all elections run again. */
   readonly view: SpeakerView;
   /** The election state of each VirtualIP, by name. */
   readonly addresses: ReadonlyMap<string, AddressState>;
-  /** By VirtualIP name, which nodes and local interfaces may announce the address. */
   readonly placements: ReadonlyMap<string, Placement>;
   /** Computes placements for the current state of the nodes; undefined until the next one is needed. */
   readonly placer: Placer | undefined;
@@ -166,9 +149,8 @@ export interface SpeakerState {
   readonly listening: ListenSet;
   readonly lastProbeId: number;
   /**
-   * The probes that the worker is running for the elections, keyed by node-wide ID. Each checks whether another host
-   * replies for an address. `name` is the VirtualIP, and `id` is its election's own probe ID. Bounded by one per
-   * address and by MAX_PENDING_PROBES.
+   * The probes that the worker is running for the elections, keyed by node-wide ID. `name` is the VirtualIP, and `id`
+   * is its election's own probe ID. Bounded by one per address and by MAX_PENDING_PROBES.
    */
   readonly probes: ReadonlyMap<number, { readonly name: string; readonly id: number }>;
 }
@@ -201,9 +183,9 @@ export type SpeakerInput =
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
   /** The result of a successful "read-kubelet-lease". */
   | { readonly type: "kubelet-lease"; readonly node: string; readonly renewTime: string }
-  /** The result of writing `status.holder`. `epoch` is the counter in that field, which rises with every write. */
+  /** The result of writing `status.holder`. */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
-  /** The progress of shutdown, as reported by the code that renews this node's own Lease. */
+  /** The progress of shutdown, as reported by the heartbeat. */
   | { readonly type: "lease-event"; readonly event: LeaseEvent }
   | { readonly type: "shutdown" }
   | { readonly type: "tick" };

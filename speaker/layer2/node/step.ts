@@ -1,9 +1,11 @@
 /**
- * One step of the layer 2 speaker: applies a batch of inputs, runs the election of each affected address (which decides
- * whether this node announces it) and updates the frame worker. The step is pure, and returns its actions as effects.
+ * The core of the layer 2 speaker, a pure state machine on the main thread. One step:
+ * 1. applies a batch of inputs (apply-inputs.ts);
+ * 2. recomputes the placements that they affect (placements.ts);
+ * 3. runs the elections of the affected addresses (run-elections.ts);
+ * 4. sends the worker the table of addresses to reply for (table.ts), and the hosts to probe (watch-plan.ts).
  *
- * The frame worker is the thread that replies to ARP and NDP. It also runs the failure detector, which probes the hosts
- * listed in the "watch plan" and gives a "verdict" when a peer (another node) is unresponsive.
+ * io/runner.ts supplies the inputs and executes the effects. worker/messages.ts describes the worker's side.
  */
 
 import { isWatchOutage } from "../../lease/peer-leases.ts";
@@ -31,10 +33,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   let state = continueShutdown(step, batch.state, batch);
   state = evaluatePeerState(before, state, now);
   const placementUpdate = updatePlacements(step, state);
-  // Each node names an L2 segment after the alphabetically first node on it. Equal names show a shared segment.
   state = updateSegmentNames(before, placementUpdate.state);
-  // The scan probes free pool addresses to find hosts that already use them. Choose the addresses that this node
-  // probes.
   state = updateScanTargets(state, now);
   publishNodeInfo(step, state);
   const elected = electHolders(step, state, placementUpdate);
@@ -57,7 +56,6 @@ interface Step {
 
 interface PhaseResult {
   readonly state: SpeakerState;
-  /** The list of hosts that the failure detector probes must be rebuilt. */
   readonly watchPlanStale: boolean;
 }
 
@@ -80,9 +78,7 @@ function allHandedOver(state: SpeakerState): boolean {
   });
 }
 
-/**
- * Recomputes each address's placement (which nodes may announce it), and on which interfaces the worker must listen.
- */
+/** Recomputes each address's placement, and on which interfaces the worker must listen. */
 function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerState): PlacementUpdate & PhaseResult {
   const update = refreshPlacements(before, state, batch.stalePlacements, now);
   const listenSetChanged = update.state.listening !== state.listening;
@@ -96,10 +92,7 @@ function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
   if (nodeInfo !== undefined) effects.unshift({ type: "node-info", nodeInfo });
 }
 
-/**
- * Runs the election of each affected address, and sends the worker the table of addresses to announce. `view` is the
- * node-wide state that all elections read, and `generation` is the table's version number.
- */
+/** Runs the election of each affected address, and sends the worker the table of addresses to announce. */
 function electHolders(
   { before, batch, now, effects }: Step,
   state: SpeakerState,
@@ -126,7 +119,6 @@ const STALL_THRESHOLD_MS = 500;
  * before `peers` is updated. A Lease that arrives in this batch therefore affects the verdicts only in the next step.
  */
 function evaluatePeerState(before: SpeakerState, state: SpeakerState, now: number): SpeakerState {
-  // The path to a peer is broken if the peer wrongly declared this node dead and has not replied to it since.
   const brokenPaths = refreshBrokenPaths(state, now);
   const verdicts = evaluateVerdicts({ ...state, brokenPaths }, now);
   // If the API watch does not even deliver this node's own renewals, a peer's missing renewals prove nothing.
@@ -165,9 +157,8 @@ function dueVipNames(
 }
 
 /**
- * After a stall the worker fences itself: it stops replying, since other nodes may have taken over meanwhile. This
- * tells it to resume. Its new table has only the addresses that this node is confirmed to still hold. The rest are
- * added as their VirtualIPs are read again from the API server.
+ * Lets the worker resume after it has fenced itself. Its new table has only the addresses that this node is confirmed
+ * to still hold. The rest are added as their VirtualIPs are read again from the API server.
  */
 function resumeAfterFence({ batch: { fence }, effects }: Step): void {
   if (fence === undefined) return;
@@ -221,8 +212,8 @@ function syncWorker({ before, now, effects }: Step, current: SpeakerState, watch
 /**
  * How long changes to addresses are collected before the watch plan is rebuilt. A plan lists every address and peer, so
  * the delay grows with their number, by 4 ms per full hundred. To the failure detector, it looks like a slow API watch.
- * It stays far below `TIMES.speakerRestartGraceMs`, so probes for an address that has gone cause no take-over. There
- * is no delay while a speaker shuts down, because an outdated plan can then interrupt a hand-over for some milliseconds.
+ * It stays far below `TIMES.speakerRestartGraceMs`, so probes for an address that has gone cause no take-over. There is
+ * no delay while a speaker shuts down, because an outdated plan can then interrupt a hand-over for some milliseconds.
  */
 function watchPlanDelayMs({ addresses, peers, shutdown }: SpeakerState): number {
   if (shutdown !== undefined || peers.values().some(({ speaker }) => speaker?.leaving)) return 0;
@@ -236,7 +227,7 @@ function watchPlanDelayMs({ addresses, peers, shutdown }: SpeakerState): number 
 const LISTEN_UPDATE_INTERVAL_MS = 200;
 /** How often a process that is shutting down checks whether it may exit. */
 const SHUTDOWN_TICK_MS = 250;
-/** The process that holds its node's Lease ("acting") steps at least this often, so that it can detect stalls. */
+/** The acting process steps at least this often, so that it can detect stalls. */
 const TICK_MS = 1_000;
 
 function nextWakeAt(state: SpeakerState, now: number): number {

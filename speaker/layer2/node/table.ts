@@ -1,11 +1,6 @@
 /**
- * Builds the table of which addresses this node announces on which interfaces, for the frame worker (the thread that
- * replies to ARP and NDP). Also builds the gratuitous ARPs and unsolicited NAs ("announcements") needed when those
- * interfaces change.
- *
- * The holder record (`VirtualIP.status.holder`) names the announcing node and one interface, called the "recorded"
- * interface here. An address's `Placement` says where it may be announced. Its `eligibility` lists this node's suitable
- * interfaces (`usable`) and groups them by L2 segment (`segments`).
+ * Builds the worker's table of addresses and interfaces, and the announcements that are needed when an address's
+ * interfaces change. The record names only one interface, the recorded interface.
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
@@ -50,7 +45,7 @@ export function compareByAddress(left: { readonly address: string }, right: { re
   return left.address < right.address ? -1 : left.address > right.address ? 1 : 0;
 }
 
-/** The generation (version) of the table in which this node last started or stopped announcing the address; or 0. */
+/** The generation of the table in which this node last started or stopped announcing the address; or 0. */
 export function awaitedGeneration(address: AddressState | undefined): number {
   return address?.announcing?.generation ?? address?.withdrawnGeneration ?? 0;
 }
@@ -93,7 +88,6 @@ export function announceHeldAddressesOnce(
   const settled = [...addresses].filter(
     ({ record, handOver, task }) => record?.node === node && handOver === undefined && task.kind !== "write",
   );
-  // Each announcement carries the reason why the address moved here. "first-holder" means that no node held it before.
   const held = new Map(settled.map((state) => [state.address, (state.record?.reason ?? "first-holder") as MoveReason]));
   return table.flatMap(({ address, interface: name }) => {
     const reason = held.get(address);

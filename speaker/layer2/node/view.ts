@@ -1,8 +1,4 @@
-/**
- * Builds the SpeakerView: the node-wide state that is passed to the election of each address (the state machine that
- * decides whether this node announces it). The fields are documented on that type. A process is "acting" while its
- * node's Lease names it, and only then may it announce addresses.
- */
+/** Builds the SpeakerView, the node-wide state that every election reads. */
 import type { SpeakerView } from "../election/types.ts";
 import type { SpeakerState } from "./state.ts";
 
@@ -13,32 +9,20 @@ export function initialView(node: string, instance: string): SpeakerView {
     instance,
     acting: false,
     actingSinceMs: 0,
-    /** Whether this process inherited the addresses of the previous speaker process on this node. */
     adopted: false,
     hasApi: true,
-    /** When this process last noticed that it had stalled. */
     stalledMs: Number.NEGATIVE_INFINITY,
     shutdownRequested: false,
-    /**
-     * Whether this speaker is shutting down without a replacement on its node, and so moves all addresses to other
-     * nodes.
-     */
     handingOverAll: false,
-    /** When the node's Lease was marked to tell the other nodes (peers) that this speaker is shutting down. */
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map(),
     kubeletChecks: new Map(),
     segments: {},
     connectivity: new Map(),
-    /** The node that each known MAC belongs to. */
     macOwners: new Map(),
-    /** The peers that probes have found unresponsive. */
     verdicts: new Map(),
-    /** By node, how many addresses this node is handing over to it. */
     handOversInFlight: new Map(),
-    /** The number of addresses that this node has taken over, but whose VirtualIP status does not name it yet. */
     unrecordedCount: 0,
-    /** A generation is a version of the address table that is sent to the thread that replies to ARP and NDP. */
     nextGeneration: 1,
     appliedGeneration: 0,
   };
@@ -58,7 +42,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     actingSinceMs: isActing ? ownLease.sinceMs : 0,
     adopted: isActing && ownLease.adopted,
     // Once the Lease has been passed to the next speaker process on this node, this one keeps announcing but must write
-    // nothing, so the elections are told that the API server is unavailable.
+    // nothing, so the elections treat the API server as unavailable.
     hasApi: state.apiUp && shutdown?.kind !== "transferring-lease" && shutdown?.kind !== "done",
     stalledMs: state.stalledMs,
     shutdownRequested: shutdown !== undefined,

@@ -1,13 +1,11 @@
 /**
- * Builds the watch plan: which peers (other nodes) this node probes by ARP and NDP to detect their failure. A "holder"
- * is the node that announces an address, as named in its "record" (`VirtualIP.status.holder`).
+ * Builds the watch plan: which hosts this node's failure detector probes (detector/detector.ts).
  *
  * The speakers on an L2 segment form a ring, ordered by a hash of their names, and each is watched (probed
  * continuously) by the three that follow it. So every node watches three and is watched by three, however many nodes
  * and addresses there are.
  *
- * Only "voters" serve as watchers. A voter is a node with carrier and a recently renewed Lease, and declaring a node
- * dead takes a majority of voters. A non-voter might be switched off, so it cannot be relied on to watch.
+ * Only voters serve as watchers. A non-voter might be switched off, so it cannot be relied on to watch.
  *
  * Without a ring, each holder's three watchers could be chosen by hashing pairs of node names. That would limit the
  * probes that a holder receives, but one node could end up watching many holders.
@@ -131,7 +129,6 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const holdersByHost = new Map(holdersHere.map((holder) => [`${holder.node} ${holder.mac}`, holder]));
   const hosts = new Map<string, Omit<TargetPlan, "watched">>();
   for (const [node, peer] of state.peers) {
-    // `peer.speaker` is what the peer's speaker (Berth's agent on that node) publishes in its Lease.
     const interfaces = peer.speaker?.interfaces ?? [];
     const hostsBefore = hosts.size;
     for (const peerInterface of interfaces) {
@@ -147,7 +144,6 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
       // another network.
       const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
-      // The peer wrongly declared this node dead, and has not replied on this interface since.
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
       hosts.set(`${node} ${mac}`, {
         node,

@@ -1,8 +1,8 @@
 /**
- * Schedules announcements (gratuitous ARP and unsolicited NA): five rounds per address, 1.1 s apart, rate-limited per
- * interface. An IPv4 round is a gratuitous ARP in request form followed by one in reply form, and an IPv6 round is one
- * advertisement. When there is a backlog, earlier rounds and the request form go first, so that when this node takes
- * over many addresses, every one is announced once before any is announced twice.
+ * Schedules announcements: five rounds per address, 1.1 s apart, rate-limited per interface. An IPv4 round is a
+ * gratuitous ARP in request form followed by one in reply form, and an IPv6 round is one advertisement. When there is a
+ * backlog, earlier rounds and the request form go first, so that when this node takes over many addresses, every one is
+ * announced once before any is announced twice.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnouncementForm } from "./outgoing-frames.ts";
@@ -51,7 +51,7 @@ export interface AnnouncerState {
 export type AnnouncerInput =
   /** Schedules the rounds. Addresses whose rounds are in progress start again from the first. */
   | { readonly type: "plan"; readonly entries: readonly AnnounceRequest[] }
-  /** Keeps only the rounds of addresses that this node still announces. `held` returns true for those addresses. */
+  /** Keeps only the rounds of addresses that this node still announces. */
   | { readonly type: "keep"; readonly held: (entry: AnnounceRequest) => boolean }
   /**
    * Cancels everything. Used when this process was paused for so long that other nodes may have taken over its

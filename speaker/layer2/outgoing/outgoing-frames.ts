@@ -100,13 +100,12 @@ export function writeProbe(
 }
 
 /**
- * Writes a probe that checks whether another node (the target) still replies, and returns its end offset. For IPv4 it
- * is a unicast or broadcast ARP request from this node's address (RFC 826). For IPv6 it is a solicitation with a source
- * link-layer option (RFC 4861 section 4.3), sent to the target's link-local address or to all nodes. It is never sent
- * to the probed Service address, because the target's kernel would forward it.
+ * Writes a probe that the failure detector sends to a target, and returns its end offset. For IPv4 it is a unicast or
+ * broadcast ARP request from this node's address (RFC 826). For IPv6 it is a solicitation with a source link-layer
+ * option (RFC 4861 section 4.3), sent to the target's link-local address or to all nodes. It is never sent to the
+ * probed Service address, because the target's kernel would forward it.
  */
 export function writeDetectorProbe(probe: DetectorProbe, mac: string, out: Uint8Array, offset: number): number {
-  // `probe.mac` and `probe.destination` are the target's MAC and link-local address, or "" to send to all hosts.
   const { address, source } = probe;
   if (address.includes(":")) {
     const destination = probe.mac === "" ? ALL_NODES_MAC : probe.mac;

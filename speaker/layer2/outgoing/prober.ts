@@ -11,8 +11,8 @@ import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailab
 
 export const BROADCAST_PROBES = 3;
 /**
- * A unicast probe checks that the node that has been announcing an address is still there. It gets more frames, so that
- * a few lost ones do not make that node look dead.
+ * A unicast probe checks that the holder is still there. It gets more frames, so that a few lost ones do not make that
+ * node look dead.
  */
 export const UNICAST_PROBES = 6;
 export const PROBE_INTERVAL_MS = 100;
@@ -67,9 +67,8 @@ export interface ProbeReply {
   readonly interface: string;
   readonly mac: string;
   /**
-   * The frame replies to the failure detector, a separate component that continuously probes other nodes. The detector
-   * sometimes broadcasts, so the reply may come from any host. It therefore does not count as a reply to a unicast
-   * probe.
+   * The frame replies to the failure detector, which sometimes broadcasts, so the reply may come from any host. It
+   * therefore does not count as a reply to a unicast probe.
    */
   readonly isDetectorReply: boolean;
 }

@@ -1,9 +1,8 @@
 /**
- * Remembers the peers (other nodes) to which this node's network path seems broken, so that the two do not keep taking
- * addresses from each other.
+ * Remembers the peers to which this node's network path seems broken, so that the two do not keep taking addresses from
+ * each other.
  *
- * Nodes probe each other, and a node that gets no reply from a peer declares it gone and takes over its addresses. A
- * fault such as a bad member of a link aggregation can cut the path between just two nodes, while all others reach
+ * A fault such as a bad member of a link aggregation can cut the path between just two nodes, while all others reach
  * both. Each of the two then declares the other gone and takes the addresses back, over and over. Before broken paths
  * were tracked, three addresses on three nodes moved about 50 times in 30 s.
  *
@@ -14,10 +13,10 @@
  *   the peer is really dead. If there are no other nodes, this node takes over itself, but only after a delay. The
  *   delay doubles each time the peer declares this node gone again (election/holder-failure.ts).
  *
- * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order, 100
- * ms apart, so the failover is 100 ms slower if this node was first in that order. The cost is higher in a cluster of
- * two nodes. There a failover is normally fast because replies from the gateway show that this node's own link works.
- * With an entry, this node also waits for the peer to miss a Lease renewal, which takes up to 7 s.
+ * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order,
+ * 100 ms apart, so the failover is 100 ms slower if this node was first in that order. The cost is higher in a cluster
+ * of two nodes. There a failover is normally fast because replies from the gateway show that this node's own link
+ * works. With an entry, this node also waits for the peer to miss a Lease renewal, which takes up to 7 s.
  *
  * A path that is broken for only one IP family is not covered, and still moves addresses back and forth. The peer then
  * gets replies over the other family, so it takes single addresses without declaring this node gone.
@@ -42,7 +41,7 @@ import { type Peers, peerInstance } from "./peers.ts";
 
 /** A peer declared this node gone and has not replied to a probe since. */
 export interface BrokenPath {
-  /** The ID of the peer's speaker (Berth's per-node process). The entry does not apply to a later process. */
+  /** The ID of the peer's speaker process. The entry does not apply to a later process. */
   readonly instance: string;
   /** When the path was first suspected. */
   readonly sinceMs: number;
@@ -57,10 +56,7 @@ export interface BrokenPath {
   readonly isReported: boolean;
 }
 
-/**
- * Keyed by `pathKey`: the peer's name and the local interface through which it is reached. Bounded by the nodes with a
- * Lease times the local interfaces.
- */
+/** Keyed by `pathKey`. Bounded by the nodes with a Lease times the local interfaces. */
 export type BrokenPaths = ReadonlyMap<string, BrokenPath>;
 
 interface PathState {
@@ -118,8 +114,8 @@ export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): Read
 }
 
 /**
- * Whether a working path would produce a reply: both ends have carrier, the peer has renewed its Lease recently
- * ("fresh"), and there is an address to probe.
+ * Whether a working path would produce a reply: both ends have carrier, the peer's Lease is fresh, and there is an
+ * address to probe.
  */
 function canProbePath(
   { peers, interfaces, listening, arpIgnore }: Omit<PathState, "brokenPaths">,

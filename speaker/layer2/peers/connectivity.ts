@@ -1,8 +1,7 @@
 /**
- * Tracks on which interfaces this node gets replies from other hosts. The reports come from the frame worker, the
- * thread that sends and receives ARP and NDP. The node is isolated on an interface where no host replies, for example
- * because its switch port is dead. The node publishes its isolation in its Lease. All nodes then rank it last when they
- * choose the node that announces an address.
+ * Tracks on which interfaces this node gets replies from other hosts. The reports come from the failure detector. The
+ * node is isolated on an interface where no host replies, for example because its switch port is dead. The node
+ * publishes its isolation in its Lease. All nodes then rank it last.
  */
 import type { PeersState } from "../../lease/peer-leases.ts";
 
@@ -25,7 +24,6 @@ type ConnectivityFlags = Readonly<Record<string, boolean>>;
 
 export interface ConnectivityState {
   readonly connectivity: Connectivity;
-  /** The Leases of all nodes as read from the API server, including that of this node (named by `self`). */
   readonly peerLeases: PeersState;
 }
 

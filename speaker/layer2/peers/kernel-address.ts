@@ -4,9 +4,9 @@ import type { TargetPlan } from "../detector/types.ts";
 type Addresses = Pick<NodeInterface, "address4" | "linkLocal">;
 
 /**
- * Returns the addresses at which this node can probe the kernel of a peer (another node); undefined if there are none.
- * A reply shows that the peer is up even if its speaker (Berth's agent) is not. `own` is the local interface that sends
- * the probes. The second argument is the peer's interface on the same L2 segment, with "" for an address that it lacks.
+ * Returns the addresses at which this node can probe the kernel of a peer; undefined if there are none. A reply shows
+ * that the peer is up even if its speaker is not. `own` is the local interface that sends the probes. The second
+ * argument is the peer's interface on the same L2 segment, with "" for an address that it lacks.
  *
  * If that interface has no usable address, an IPv4 address is borrowed from another of the peer's interfaces. With
  * arp_ignore=0, Linux replies on every interface for all its IPv4 addresses. This node assumes that the peer has the

@@ -1,7 +1,4 @@
-/**
- * What this node knows about each peer (other node), from the peer's Node object and Lease. Each node runs a speaker,
- * Berth's agent, which renews the Lease and publishes its state there.
- */
+/** What this node knows about each peer, from the peer's Node object and Lease. */
 
 import { changedKeys } from "../../../lib/collections/sharded-map.ts";
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
@@ -16,17 +13,13 @@ export interface Peer extends ClusterNode {
   /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * Whether the peer counts when this node decides which side of a network partition is the majority. Such a peer is
-   * also relied on to probe other nodes.
+   * See `TargetPlan.countsForQuorum`.
    *
    * This is normally true if `lease` is "fresh". But while this node cannot reach the API server, `lease` is "fresh"
    * even for a Lease that had already expired. That peer does not count until it renews its Lease.
    */
   readonly countsForQuorum: boolean;
-  /**
-   * The L2 segment of each of its interfaces, where known. A segment is named after the alphabetically first node on
-   * it.
-   */
+  /** The L2 segment of each of its interfaces, where known. */
   readonly segments: Readonly<Record<string, string>>;
   /** The Lease's content as one string, to detect cheaply that a renewal changed nothing. */
   readonly leaseFingerprint: string;
@@ -36,7 +29,6 @@ export interface Peer extends ClusterNode {
 export type Peers = ReadonlyMap<string, Peer>;
 
 export interface PeerSources {
-  /** The Leases of all speakers, by node name (`peers`), and the name of this node (`self`). */
   readonly peerLeases: PeersState;
   readonly nodes: ReadonlyMap<string, NodeObjectInfo>;
   /**
@@ -146,10 +138,7 @@ function fingerprintLease(lease: SpeakerLease): string {
 }
 
 /**
- * Extracts the state that a speaker publishes about its own node in its Lease. This includes:
- * - `kernelOwnedAddresses`: the Service addresses for which that node's kernel replies to ARP or NDP by itself.
- * - `uplinkLost`: the interfaces whose gateway has stopped replying.
- * - `connectivity`: for each interface, whether the node's probes get a reply from any host.
+ * Extracts the state that a speaker publishes about its own node in its Lease.
  * @param known the result for an earlier Lease with the same content, whose parsed fields are reused
  */
 export function speakerFromLease(lease: SpeakerLease, expired: boolean, known?: SpeakerStatus): SpeakerStatus {

@@ -1,10 +1,9 @@
 /**
  * Gives each L2 segment a name that all nodes on it agree on. A node can then tell from another node's Lease whether
- * the two share a segment. This matters when the Lease of a node that announces an address expires. Only nodes on the
- * same segment can probe that node, so nodes on other segments leave the take-over to them.
+ * the two share a segment. This matters when a holder's Lease expires. Only nodes on the same segment can probe that
+ * node, so nodes on other segments leave the take-over to them.
  *
- * `reachedPaths` holds a key (see pathKey) for each peer (other node) and local interface on which that peer has
- * replied to a probe.
+ * `reachedPaths` holds a key (see pathKey) for each peer and local interface on which that peer has replied to a probe.
  */
 import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import { parsePathKey } from "./path.ts";

@@ -1,19 +1,8 @@
 /**
  * Stores the failure detector's verdicts until they expire, and decides which ones this node may act on.
  *
- * The detector probes peers (other nodes). A verdict is its finding that a peer is unresponsive, and has three kinds:
- * - `gone`: nothing on the peer replies.
- * - `silent`: the peer's kernel replies, but its speaker does not.
- * - `addresses`: only some of the peer's addresses get no reply.
- *
- * A node with a dead port sees every peer as gone, and must not take over their addresses. So the detector also probes
- * other hosts, called witnesses. Their replies show that this node is still connected.
- *
- * Each node's speaker (Berth's agent) renews a Lease, which is "fresh" until it expires. Voting hosts are the gateway
- * and the nodes with a fresh Lease. A verdict carries three counts:
- * - `stations`: the voting hosts that were probed, plus this node and the unresponsive peer.
- * - `seen`: those of them that replied, plus this node.
- * - `beside`: the non-voting hosts that replied.
+ * A node with a dead port sees every peer as gone, and must not take over their addresses. The replies of witnesses
+ * (detector/witnesses.ts) show whether this node is still connected.
  */
 
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
@@ -44,10 +33,7 @@ export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs">
   /** Enough other hosts reply to this node to rule out a local fault. Only then does the verdict count. */
   readonly actionable: boolean;
   /**
-   * Set if the peer wrongly declared this node gone and has not replied since. The network path between the two is then
-   * probably broken, so missing replies do not show that the peer is dead. This node leaves the peer's addresses to a
-   * third node. If there is none, it waits until `untilMs` before it takes them, unless the peer stops renewing its
-   * Lease.
+   * Set if the path to the peer seems broken (broken-paths.ts), so that missing replies do not show that it is dead.
    */
   readonly brokenPath: { readonly untilMs: number; readonly isRenewingLease: boolean } | undefined;
 }
@@ -58,7 +44,6 @@ export type Verdicts = ReadonlyMap<string, EvaluatedVerdict>;
 interface VerdictState {
   readonly verdicts: Verdicts;
   readonly peers: Peers;
-  /** `interfaces` has been read from the kernel at least once. */
   readonly linksLoaded: boolean;
   readonly interfaces: readonly InterfaceInfo[];
 }
@@ -100,7 +85,6 @@ interface EvaluationState {
   readonly verdicts: Verdicts;
   readonly brokenPaths: BrokenPaths;
   readonly peers: Peers;
-  /** Tracks when each peer last renewed its Lease. */
   readonly peerLeases: PeersState;
   /** This node sees its own Lease renewals in its watch, so the age of other Leases is meaningful. */
   readonly canEvaluateLeases: boolean;
@@ -154,14 +138,14 @@ function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, nod
  * Whether this node may act on the verdict. If the peer's kernel or speaker still replies at all, this node is
  * evidently connected. Otherwise a witness must have replied. If the peer's Lease is fresh, the network may be
  * partitioned with both sides reaching the API server. This node may then act only if it sees more than half of the
- * voting hosts.
+ * voters.
  *
- * If this node and the peer are the only voting hosts, neither has a majority. This node then waits for the peer to
- * miss a Lease renewal, which takes up to 7 s. Acting sooner would move addresses whenever the API server is briefly
- * slow, and more frequent renewals would add API load.
+ * If this node and the peer are the only voters, neither has a majority. This node then waits for the peer to miss a
+ * Lease renewal, which takes up to 7 s. Acting sooner would move addresses whenever the API server is briefly slow, and
+ * more frequent renewals would add API load.
  *
- * A dead node stays a voting host for the 10 s until its Lease expires. If a second node dies in that time, the
- * survivors may have no majority. They then act on the second failure only when the first node's Lease expires.
+ * A dead node stays a voter for the 10 s until its Lease expires. If a second node dies in that time, the survivors may
+ * have no majority. They then act on the second failure only when the first node's Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
   const { node, seen, stations } = verdict;
@@ -186,7 +170,7 @@ function hasNoWitness({ seen, beside }: EvaluatedVerdict): boolean {
   return seen + beside <= 1;
 }
 
-/** No host replies, although a voting host other than the failed peer was probed. */
+/** No host replies, although a voter other than the failed peer was probed. */
 function isLocallyIsolated(verdict: EvaluatedVerdict): boolean {
   return hasNoWitness(verdict) && verdict.stations > 2;
 }

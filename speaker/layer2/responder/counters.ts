@@ -1,7 +1,4 @@
-/**
- * The counters of the frame worker, the thread that sends and receives ARP and NDP frames. The names are metric label
- * values, so they form a fixed list.
- */
+/** The worker's counters. The names are metric label values, so they form a fixed list. */
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";
 
@@ -20,7 +17,7 @@ export type CounterName =
   | "probes-sent"
   /** Replies to other hosts' ARP requests and neighbour solicitations. */
   | "replies-sent"
-  /** Probes sent by the failure detector, which checks that the other nodes still reply. */
+  /** Probes sent by the failure detector. */
   | "liveness-sent"
   /** Replies received to those probes. */
   | "liveness-answered"
@@ -34,7 +31,7 @@ export type CounterName =
   | "send-failed"
   /** Replies that were discarded because the process stalled before it could send them. */
   | "late"
-  /** Frames that got no reply because the worker had suspended replies (fenced itself) after a stall. */
+  /** Frames that got no reply because the worker was fenced. */
   | "fenced"
   /** Frames that did not fit in a receive buffer slot. */
   | "too-long"
@@ -52,7 +49,7 @@ export type CounterName =
   | "evidence"
   /** Requests to send a gratuitous ARP or NA that were refused because this node does not reply for the address. */
   | "announce-not-held"
-  /** Such requests that were refused because the worker had suspended replies. */
+  /** Such requests that were refused because the worker was fenced. */
   | "announce-fenced"
   /** Multicast group joins that the kernel rejected. */
   | "group-join-refused"

@@ -1,7 +1,6 @@
 /**
- * The worker is the thread that owns the packet sockets. It counts, by reason, the received ARP, NDP and MLD frames
- * that it drops. This file decides which reasons point to a broken or hostile host on the segment, and when to log
- * them.
+ * The worker counts, by reason, the received ARP, NDP and MLD frames that it drops. This file decides which reasons
+ * point to a broken or hostile host on the segment, and when to log them.
  */
 import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";

@@ -2,10 +2,6 @@
  * Decides how to respond to a received ARP or NDP frame, and returns the kind of reply or a drop reason. It runs for
  * every frame, so it writes the reply into the caller's buffer and does not allocate.
  *
- * The index lists the addresses that this node holds (announces), and others for which it only observes which hosts use
- * them. The holder of an address is the node that announces it. A speaker is the Berth process on each node, and a peer
- * is another node.
- *
  *     request for a held address, on its interface  → reply
  *     anything else                                 → drop, with a reason
  *     another host claims an indexed address        → also reported by `detectClaim`
@@ -188,7 +184,6 @@ function isKernelSolicitation(bytes: Uint8Array, offset: number): boolean {
 export interface AddressClaim {
   readonly indexed: IndexedAddress;
   readonly mac: string;
-  /** The kind of frame: an announcement, a reply ("answer") or a duplicate address probe. */
   readonly how: ClaimKind;
   /**
    * The frame is a reply, and the request had a sender IP address. The probes with which this node checks that its

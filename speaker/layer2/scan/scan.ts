@@ -1,8 +1,7 @@
 /**
- * Probes the free pool addresses that the controller will allocate next, to find those used by foreign hosts (hosts
- * outside the cluster). The scan runs in the speakers, the Berth processes on the nodes. Each publishes its results in
- * its Lease, where the controller reads them. Probing only when a Service arrives would delay each Service by 300 ms,
- * or indefinitely if no speaker can probe.
+ * Probes the free pool addresses that the controller will allocate next, to find those used by foreign hosts. Each
+ * speaker publishes its results in its Lease, where the controller reads them. Probing only when a Service arrives
+ * would delay each Service by 300 ms, or indefinitely if no speaker can probe.
  *
  * The controller lists the next addresses in its own Lease. If speakers read the IPPools instead, they would need
  * another RBAC permission and a copy of the allocator's rules, and would receive every change to the usage counts in a
@@ -25,13 +24,13 @@ const BATCH_INTERVAL_MS = 1_000;
  */
 const RESCAN_FREE_MS = 480_000;
 /**
- * Addresses for which a host outside the cluster replied are rescanned sooner, so that a pending Service gets one soon
- * after that host stops using it.
+ * Addresses for which a foreign host replied are rescanned sooner, so that a pending Service gets one soon after that
+ * host stops using it.
  */
 const RESCAN_USED_MS = 60_000;
 /** The delay after a probe could not be sent. */
 const RETRY_MS = 10_000;
-/** The thread that sends the probes reports a result for every one. This timeout only covers a result that was lost. */
+/** The worker reports a result for every probe. This timeout only covers a result that was lost. */
 const BATCH_TIMEOUT_MS = 60_000;
 /**
  * If every probe in a pool gets a reply, a host is probably replying for all addresses (proxy ARP). Only this many
@@ -112,7 +111,7 @@ export function setScanTargets(scan: ScanState, targets: readonly ScanTarget[]):
 
 /**
  * Starts the next batch of probes if it is due. The probes are numbered from `firstId`. Allocated addresses are
- * skipped: `isAllocated` tells whether a VirtualIP (the object for an allocated address) with that name exists.
+ * skipped: `isAllocated` tells whether a VirtualIP with that name exists.
  */
 export function startScanBatch(
   scan: ScanState,

@@ -1,8 +1,6 @@
 /**
- * Chooses which free pool addresses this node probes (the "scan"), to find those in use by hosts outside the cluster
- * before the controller allocates them. `next` lists, by pool, the address ranges that the controller will allocate
- * next. All nodes rank the candidates (the nodes that could announce a pool's addresses) in the same way, and on each
- * L2 segment only the first candidate probes.
+ * Chooses which free pool addresses this node scans. All nodes rank the candidates in the same way, and on each L2
+ * segment only the first candidate probes.
  */
 import { type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../../lib/address/range.ts";
@@ -57,7 +55,6 @@ export function findPoolInterfaces(
   next: readonly NextAddresses[],
   interfaces: readonly NodeInterface[],
 ): readonly string[] {
-  // `l2` has the pool's rules for which nodes and interfaces may announce its addresses.
   const names = next.flatMap(({ l2, ranges }) =>
     ranges.flatMap(({ family, first }) => {
       const matching = interfacesForAddress(interfaces, l2.interfaces, { family, value: first });

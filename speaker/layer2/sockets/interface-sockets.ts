@@ -37,10 +37,7 @@ const SEND_SLOT_BYTES = 128;
  * timers.
  */
 const BATCHES_PER_ITERATION = 8;
-/**
- * The most batches read from one socket after a stall (a period in which this process did not run). This is far more
- * than a full receive buffer holds.
- */
+/** The most batches read from one socket after a stall. This is far more than a full receive buffer holds. */
 const MAX_BACKLOG_BATCHES = 256;
 
 export interface OpenInterface extends ReceivingInterface {
@@ -54,15 +51,11 @@ export interface OpenInterface extends ReceivingInterface {
   readonly siblings: readonly Sibling[];
 }
 
-/**
- * The state and callbacks that the worker thread's loop provides while frames are read. The address index is a lookup
- * table of the addresses that this node announces, listens for or probes. A claim is a frame in which another host
- * announces, replies for or probes one of those addresses.
- */
+/** The state and callbacks that the worker's loop provides while frames are read. */
 export interface FrameHandler {
   /** The addresses to look frames up in. Called once per batch, so that all replies in a batch use the same index. */
   index(): AddressIndex;
-  /** False while the worker is fenced: it has suspended replies after a stall, since its addresses may have moved. */
+  /** False while the worker is fenced. */
   mayReply(): boolean;
   /** False if the process has stalled since this loop iteration began. Replies already built are then discarded. */
   isInTime(): boolean;
@@ -85,11 +78,7 @@ export interface ReconcileResult {
   readonly recreated: readonly OpenInterface[];
 }
 
-/**
- * The counters for frames that are not replies. This node's kernel can send a client an ICMPv6 redirect with an
- * outdated MAC, and a "correction" is the neighbour advertisement that then gives the client the right one.
- * "liveness-sent" counts the probes that check whether other nodes are up.
- */
+/** The counters for sent frames that are not replies. */
 export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 
 /** Writes one frame at `offset` and returns its end offset. */
@@ -239,7 +228,6 @@ export class InterfaceSockets {
       if (bytes > 0) replies.setLength(replyCount++, bytes);
       const claim = detectClaim(index, frames, offset, end);
       if (claim !== undefined) handler.onClaim(iface, claim);
-      // The request is for an indexed address that this node does not announce on this interface.
       if (outcome === "not-held-here") {
         const alarm = detectAlarm(index, frames, offset, end);
         if (alarm !== undefined) handler.onAlarm(iface, alarm);

@@ -35,7 +35,7 @@ function openUnbound(): number {
   return checkSyscall("socket(AF_PACKET)", libc.socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
-/** Throws a BerthError with code "os" (operating system error) when this process may not open packet sockets. */
+/** Throws a BerthError with code "os" when this process may not open packet sockets. */
 export function tryPacketSocket(): void {
   libc.close(openUnbound());
 }

@@ -1,8 +1,8 @@
 /**
- * The addresses that the worker thread knows about, and the index in which it looks up received ARP and NDP frames.
- * There are three kinds of address:
- * - Held addresses, which this node announces. The main thread sends their complete list, called the table.
- * - Listened addresses. The worker tells the main thread when another host announces one of them.
+ * The addresses that the worker knows about, and the index in which it looks up received ARP and NDP frames. There are
+ * three kinds of address:
+ * - Held addresses, which this node announces. They are the entries of the table.
+ * - Listened addresses. The worker reports when another host announces one of them.
  * - Probed addresses. The worker must recognise the replies to its probes for them.
  */
 
@@ -55,10 +55,6 @@ export class AddressTable {
     return this.#index;
   }
 
-  /**
-   * Sets the table. `lossSeen` is the number of the last `lost` message that the main thread read before building this
-   * table.
-   */
   replace(message: Extract<ToWorker, { type: "table" }>): void {
     this.#entries = message.entries;
     const lastReadLossNumber = message.lossSeen ?? Number.POSITIVE_INFINITY;

@@ -1,13 +1,9 @@
 /**
- * Runs in the worker thread that handles ARP and NDP, and reports claims to the main thread. The "table" lists the
- * addresses that this node announces. A "claim" is a frame in which another host announces, replies for or probes one
- * of them. To decide which node keeps the address, the main thread reads the holder record, the field of the VirtualIP
- * object that names the announcing node.
+ * Reports other hosts' claims to held addresses to the main thread, which reads the record to decide who keeps them.
  *
- * If a peer (another node of the cluster) announces such an address and the main thread does not respond promptly, the
- * worker withdraws the address (stops replying for it) by itself. Clients have already received the peer's
- * announcement. With a stalled main thread, both nodes would otherwise reply for 3 s, until the worker stops all
- * replies for lack of messages from the main thread.
+ * If a peer announces such an address and the main thread does not respond promptly, the worker withdraws the address
+ * by itself. Clients have already received the peer's announcement. With a stalled main thread, both nodes would
+ * otherwise reply for 3 s, until the worker stops all replies for lack of messages from the main thread.
  */
 
 import type { TableEntry } from "../responder/address-index.ts";
@@ -75,8 +71,7 @@ export class ConflictMonitor {
 
   /**
    * Marks the end of the backlog and returns the addresses that peers took over during the stall. An announcement from
-   * a foreign host (one outside the cluster) is reported as usual but never causes a withdrawal, or forged frames could
-   * take an address down.
+   * a foreign host is reported as usual but never causes a withdrawal, or forged frames could take an address down.
    *
    * A node that joined so recently that the worker does not know its MAC counts as a foreign host. If it took an
    * address over, the conflict is still resolved:
@@ -92,7 +87,7 @@ export class ConflictMonitor {
     return announced;
   }
 
-  /** Reports a claim to the main thread, as a "heard" message. Returns false if the rate limit suppressed it. */
+  /** Reports a claim to the main thread. Returns false if the rate limit suppressed it. */
   onClaim(
     { address, interface: interfaceName, mac }: ObservedClaim,
     claimKind: ClaimKind,
@@ -120,7 +115,6 @@ export class ConflictMonitor {
     const overdue = [...this.#unacknowledged].filter(([, { dueAt }]) => dueAt <= now);
     const addresses = overdue.map(([address, { mac }]) => ({ address, mac }));
     for (const { address } of addresses) this.#unacknowledged.delete(address);
-    // `loss` is the sequence number of this withdrawal.
     this.#post({ type: "lost", loss: this.#table.markLost(addresses), addresses });
     return true;
   }

@@ -1,8 +1,6 @@
 /**
- * Runs the failure detector in the worker thread that owns the packet sockets. The detector probes the other nodes and
- * the gateway, its "targets", with ARP and NDP. This class passes received replies and alarms to the detector, sends
- * the detector's probes, and posts its findings to the main thread. An alarm is a broadcast probe from another node,
- * which signals that its probes for an address are going unanswered.
+ * Runs the failure detector: passes it the received replies and alarms, sends its probes, and posts its findings to the
+ * main thread.
  */
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
@@ -61,12 +59,10 @@ export class DetectorRunner {
     return this.#peers.has(mac);
   }
 
-  /** Sets the targets to probe. The plan lists them for each local interface (L2 segment). */
   setPlan(plan: WatchPlan, now: number): void {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
     this.#addresses = [...new Set(addresses)].filter((address) => address !== "");
-    // A target whose `node` is "" is the gateway.
     this.#peers = new Set(targets.flatMap((target) => (target.node === "" ? [] : interfaceMacs(target))));
     this.#step({ type: "plan", plan }, now);
   }
@@ -86,8 +82,8 @@ export class DetectorRunner {
   }
 
   /**
-   * Discards pending probes, by telling the detector of a "gap" in reception. Their replies may have been missed,
-   * because frames were dropped, or because this thread or the main thread stalled.
+   * Discards pending probes. Their replies may have been missed, because frames were dropped, or because this thread or
+   * the main thread stalled.
    */
   discardPending(now: number): void {
     this.#replies = [];
@@ -124,18 +120,10 @@ export class DetectorRunner {
     if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
   }
 
-  /**
-   * Posts a finding to the main thread:
-   * - "verdict": a target is unresponsive.
-   * - "back": a target replies again.
-   * - "heard": another node replied for an address of an unresponsive target.
-   * - "met": a node is confirmed to be reachable on an interface.
-   * - "hearing": whether any host replies on an interface.
-   */
+  /** Posts a finding to the main thread. */
   #report(effect: DetectorEffect, now: number): void {
     if (effect.type === "send-probe") return;
-    // Replies can be forged at any rate, so these reports are rate-limited. `how` is the kind of frame, and `true`
-    // selects the limit for frames from cluster nodes. "heard-not-told" counts the suppressed reports.
+    // Replies can be forged at any rate, so these reports are rate-limited. They count against the limit for peers.
     if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
       this.#counters.add("heard-not-told");
       return;

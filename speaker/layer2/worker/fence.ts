@@ -1,8 +1,7 @@
 /**
- * Self-fencing: decides when the frame worker, the thread that replies to ARP and NDP, must stop replying. A process
- * that was stalled cannot know whether another node (a peer) has taken over its addresses in the meantime. A "gap" is
- * the time between two iterations of the worker's loop. The main thread ends a fence with `resume`, once it has checked
- * with the API server which addresses are still this node's.
+ * Self-fencing: decides when the worker must stop replying. A process that was stalled cannot know whether a peer has
+ * taken over its addresses in the meantime. A "gap" is the time between two iterations of the worker's loop. The main
+ * thread ends a fence with `resume`, once it has checked with the API server which addresses are still this node's.
  *
  *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced

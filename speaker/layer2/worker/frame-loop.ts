@@ -1,12 +1,11 @@
 /**
- * The main loop of the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. It replies for
- * the "held" addresses in the table, a list that the main thread sends. Each iteration runs:
+ * The worker's main loop. Each iteration runs:
  *
  *     poll (at most 50 ms) → fence → links → messages → frames → timers → send
  *
- * The fence stops replies after a stall, since other nodes (peers) may have taken the addresses over meanwhile. It is
- * checked before anything that has queued up is processed. The failure detector, which probes the peers, runs between
- * frames and timers, because it must see every reply that has arrived before it counts a probe as lost.
+ * The fence stops replies after a stall, since peers may have taken the addresses over meanwhile. It is checked before
+ * anything that has queued up is processed. The failure detector runs between frames and timers, because it must see
+ * every reply that has arrived before it counts a probe as lost.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -44,7 +43,6 @@ const MAX_POLL_MS = 50;
 /** Further messages wait for the next iteration. */
 const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;
-/** Tells the fence that an iteration ("turn") of the loop begins. */
 const ITERATION_INPUT: FenceInput = { type: "turn" };
 
 export class FrameLoop {
@@ -54,10 +52,6 @@ export class FrameLoop {
   readonly #sender = new FrameSender(this.#sockets, (result) => this.#onProbeResult(result));
   readonly #detector = new DetectorRunner(this.#sockets, this.#counters, (message) => this.#post(message));
   readonly #sameSegment = new SameSegmentDetector(this.#sockets, (message) => this.#post(message));
-  /**
-   * After an address has moved here, this node's kernel may send clients ICMPv6 redirects that carry the previous
-   * node's MAC. This sends those clients the right MAC.
-   */
   readonly #redirects = new RedirectCorrector(this.#sockets, this.#counters);
   readonly #announcements = new ObservedAnnouncements(this.#counters);
   readonly #groups = new GroupMembership(this.#sockets, this.#counters);
@@ -71,10 +65,6 @@ export class FrameLoop {
    * iteration without a stall need not allocate a new fence state.
    */
   #iterationAt = this.#fence.loopAt;
-  /**
-   * Tells the main thread when another host uses a held address. If a peer announces a held address and the main thread
-   * does not respond to the report, this makes the worker stop replying for that address.
-   */
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#post(message));
   /**
    * The replies collected while frames are read. They go to `#sender` together. Bounded by the frames of one iteration.
@@ -88,18 +78,12 @@ export class FrameLoop {
   readonly #isHeld = (entry: AnnounceRequest): boolean => this.#table.isHeld(entry.address, entry.interface);
   readonly #nextMessage = () => (receiveMessageOnPort(this.#port) as { message: ToWorker } | undefined)?.message;
   readonly #frameHandler: FrameHandler = {
-    /** The lookup table of all addresses that the worker tracks, for matching received frames. */
     index: () => this.#table.index,
     mayReply: () => mayReply(this.#fence),
-    /** Replies are dropped if this iteration has taken so long that it counts as a stall. */
     isInTime: () => isInTime(this.#iterationAt, bootMs()),
     onClaim: (iface, claim) => this.#onClaim(iface, claim),
-    /**
-     * A "sibling" frame comes from another interface of this node, which suggests that both are on the same segment.
-     */
     onSiblingFrame: (iface, from) => this.#sameSegment.onSiblingFrame(iface.name, from, this.#now),
     onMldQuery: (iface, bytes, offset, end) => this.#groups.onMldQuery(iface, bytes, offset, end, this.#now),
-    /** A peer whose unicast probes for an address get no reply broadcasts a probe as an "alarm" to the other nodes. */
     onAlarm: (iface, request) => this.#detector.onAlarm({ ...request, interface: iface.name }),
   };
   readonly #post = (message: FromWorker): void => this.#port.postMessage(message);
@@ -150,7 +134,6 @@ export class FrameLoop {
       case "drain":
         this.#readBacklog();
         return;
-      // Peers announced these held addresses during a stall. `loss` is the sequence number of this report.
       case "lost":
         this.#post({ type: "lost", loss: this.#table.markLost(effect.addresses), addresses: effect.addresses });
         this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
@@ -158,8 +141,8 @@ export class FrameLoop {
       case "fenced":
         this.#sender.cancelAllAnnouncements(this.#now);
         this.#detector.discardPending(this.#now);
-        // "main-silent" means that the main thread is unresponsive. With any other reason, received frames were lost,
-        // and they may have included replies to this node's probes.
+        // Unless the main thread was the cause, received frames were lost, and they may have included replies to this
+        // node's probes.
         if (effect.reason !== "main-silent") this.#sender.failProbes(this.#now);
         this.#post(effect);
         return;
@@ -173,7 +156,6 @@ export class FrameLoop {
    * reply.
    */
   #readBacklog(): void {
-    // "gaps" counts the stalls.
     this.#counters.add("gaps");
     this.#conflicts.beginBacklog();
     this.#sockets.readBacklog(this.#frameHandler);
@@ -209,22 +191,18 @@ export class FrameLoop {
     if (inbox === undefined) return;
     this.#stepFence({ type: "main-alive" });
     this.#conflicts.onMainThreadAlive();
-    // The main thread lifts a fence, identified by its number, once it has checked which addresses are still held.
     for (const fence of inbox.resumedFences) this.#stepFence({ type: "resume", fence });
     this.#stopping = inbox.stop;
-    // `listen` names the interfaces and addresses on which to observe other hosts' announcements.
     if (inbox.listen !== undefined) this.#table.listen(inbox.listen.interfaces, inbox.listen.addresses);
     if (inbox.table !== undefined) {
       this.#table.replace(inbox.table);
       this.#conflicts.onTableChanged(inbox.table.entries, this.#now);
     }
-    // `watch` lists the hosts that the failure detector is to probe.
     if (inbox.watch !== undefined) {
       this.#detector.setPlan(inbox.watch.plan, this.#now);
       this.#table.setDetectorAddresses(this.#detector.addresses, this.#detector.peers);
     }
     if (inbox.listen !== undefined || inbox.table !== undefined) this.#reconcile();
-    // Confirm each version (generation) of the table to the main thread.
     for (const generation of inbox.generations) this.#post({ type: "applied", generation });
     this.#announce(inbox.announceRequests);
     if (inbox.addressProbeRequests.length > 0) {
@@ -288,13 +266,8 @@ export class FrameLoop {
     return hasMoreFrames;
   }
 
-  /**
-   * Handles a frame from another host about an address in `#table.index`. `how` says whether the frame is an
-   * announcement, a reply ("answer") or a probe. The counter "heard" counts such frames for held addresses.
-   * "heard-not-told" counts those that were not reported to the main thread because of a rate limit.
-   */
+  /** Handles a frame from another host about an indexed address. */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
-    // `isDetectorReply` marks a reply to one of the failure detector's probes.
     const { indexed, mac, how, isDetectorReply } = claim;
     if (this.#sockets.isOwnMac(mac)) {
       this.#counters.add("own-frame");

@@ -1,6 +1,5 @@
 /**
- * The main thread's handle on the frame worker, the thread that owns the packet sockets and replies to ARP and NDP.
- * Starts and stops it, exchanges messages with it and checks that it is alive.
+ * The main thread's handle on the worker. Starts and stops it, exchanges messages with it and checks that it is alive.
  */
 import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
@@ -30,9 +29,8 @@ export class FramePort {
   /** An eventfd that the worker polls along with its sockets. Writing to it wakes the worker to read its messages. */
   #wakeFd: number | undefined;
   /**
-   * The sequence number of the last "lost" message received. The worker sends "lost" when it stops replying for
-   * addresses because another node announced them. This thread includes the number in each "table" message, which lists
-   * the addresses to announce. The worker can then tell whether the table was built before or after the loss.
+   * The sequence number of the last "lost" message received. It is included in each "table" message. The worker can
+   * then tell whether the table was built before or after the loss.
    */
   #lossSeen = 0;
   #closing = false;

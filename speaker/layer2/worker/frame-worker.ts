@@ -1,8 +1,7 @@
 /**
- * The entry point of the frame worker, which owns the packet sockets and replies to ARP and NDP. It runs in its own
- * thread, so that a long garbage collection on the main thread never delays a reply. The thread accounts for a third of
- * the process's memory. A native helper process would use less, but code that all traffic depends on would then be
- * written in a second language.
+ * The entry point of the worker. It runs in its own thread, so that a long garbage collection on the main thread never
+ * delays a reply. The thread accounts for a third of the process's memory. A native helper process would use less, but
+ * code that all traffic depends on would then be written in a second language.
  */
 import { type MessagePort, workerData } from "node:worker_threads";
 import { FrameLoop } from "./frame-loop.ts";

@@ -1,7 +1,7 @@
 /**
- * The messages that the main thread has sent to the ARP and NDP worker thread, collected for one iteration of the
- * worker's loop and grouped so that each kind is handled once. A `table`, `listen` or `watch` message replaces the
- * previous one of its kind, so only the last is kept.
+ * The messages that the main thread has sent to the worker, collected for one iteration of the worker's loop and
+ * grouped so that each kind is handled once. A `table`, `listen` or `watch` message replaces the previous one of its
+ * kind, so only the last is kept.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnounceRequest } from "../outgoing/announcer.ts";
@@ -11,25 +11,15 @@ import type { ToWorker } from "./messages.ts";
 type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
 
 export class Inbox {
-  /** The table of addresses to reply for, each with its interface. */
   table: Message<"table"> | undefined;
-  /** The interfaces and addresses on which to observe other hosts' announcements. */
   listen: Message<"listen"> | undefined;
-  /** The hosts (other nodes and gateways) that the failure detector keeps probing. */
   watch: Message<"watch"> | undefined;
   stop = false;
-  /** The version numbers of all tables received. The worker confirms each, even if its table was replaced. */
+  /** The generations of all tables received. The worker confirms each, even if its table was replaced. */
   readonly generations: number[] = [];
-  /**
-   * Requests to send a gratuitous ARP or unsolicited NA. Those with the flag `once` are sent without the usual repeats.
-   */
   readonly announceRequests: AnnounceRequest[] = [];
-  /** One-off checks of whether any host, or a particular one, replies for an address. */
   readonly addressProbeRequests: ProbeRequest[] = [];
-  /**
-   * After a stall the worker stops replying until the main thread lets it resume. Each such stop is a numbered "fence".
-   * These are the fences after which the worker may now resume.
-   */
+  /** The numbers of the fences that the main thread has lifted. */
   readonly resumedFences: number[] = [];
 
   /** Collects up to `limit` queued messages. Returns undefined, without allocating, if there are none. */

@@ -1,13 +1,10 @@
 /**
- * The messages between the main thread and the frame worker thread. The main thread decides which addresses this node
- * announces. It does so from the holder records. A holder record is the field of a VirtualIP object that names the
- * announcing node.
+ * The messages between the main thread and the worker. FramePort is the main thread's end of the channel.
  *
- * The worker owns all sockets. It replies to ARP and NDP, and sends announcements and probes. It also runs the failure
- * detector, which probes the other nodes (peers). After a stall, the worker "fences" itself: it stops replying.
- *
- * The "table" is the set of addresses that this node announces, and its "generation" is its version number. FramePort
- * is the main thread's end of the message channel.
+ * The main thread decides which addresses this node holds, and sends their complete list, the table. Each version of
+ * the table has a number, its generation. The worker owns all sockets. It replies for the addresses in the table, sends
+ * announcements and probes, and runs the failure detector (frame-loop.ts). It reports claims, the frames in which
+ * another host announces, replies for or probes an address. After a stall it fences itself (fence.ts).
  */
 import type { Link } from "../../sockets/link.ts";
 import type { Verdict, WatchPlan } from "../detector/types.ts";
@@ -39,8 +36,8 @@ export type ToWorker =
       /** Why this node took the address, such as "first-holder" or "holder-unreachable". */
       readonly reason: MoveReason;
       /**
-       * Send a single round, and none if rounds are in progress. Used to defend the address against a host outside the
-       * cluster, and to refresh switches and routers whose ARP or MAC entries expire.
+       * Send a single round, and none if rounds are in progress. Used to defend the address against a foreign host, and
+       * to refresh switches and routers whose ARP or MAC entries expire.
        */
       readonly once?: boolean;
     }
@@ -87,8 +84,8 @@ export type FromWorker =
       readonly sent: boolean;
     }
   /**
-   * Another host announced, replied for or probed an address in the table or in the last `listen` message. `how` says
-   * which of these it did. At most 10 a second per address.
+   * Another host announced, replied for or probed an address in the table or in the last `listen` message. At most 10 a
+   * second per address.
    */
   | {
       readonly type: "heard";
@@ -108,10 +105,7 @@ export type FromWorker =
    * more. `node` is "" for a gateway.
    */
   | { readonly type: "back"; readonly node: string; readonly interface: string }
-  /**
-   * The interface's connectivity: `hears` is whether any host replies on it, and `quietMs` is the time since the last
-   * reply. Sent on the first reply and on each change.
-   */
+  /** Whether any host replies on the interface. Sent on the first reply and on each change. */
   | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
   /** A peer has replied to a probe on this interface for the first time. */
   | { readonly type: "met"; readonly node: string; readonly interface: string }
@@ -121,9 +115,8 @@ export type FromWorker =
    */
   | { readonly type: "one-segment"; readonly interfaces: readonly [string, string] }
   /**
-   * The worker sends no replies until `resume`. Its loop stalled for too long ("loop-gap"), frames were dropped during
-   * a shorter stall ("drops"), or the main thread was unresponsive ("main-silent"). `gapMs` is how long that lasted,
-   * and `fence` is a sequence number.
+   * The worker sends no replies until `resume`. `gapMs` is how long it or the main thread stalled, and `fence` is a
+   * sequence number.
    */
   | {
       readonly type: "fenced";

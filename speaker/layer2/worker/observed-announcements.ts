@@ -1,6 +1,6 @@
 /**
- * Collects other hosts' announcements (gratuitous ARP and unsolicited NA) of addresses that this node does not announce
- * itself. They tell a node that is waiting to take an address over that another node has already done so.
+ * Collects other hosts' announcements of addresses that this node does not announce itself. They tell a node that is
+ * waiting to take an address over that another node has already done so.
  */
 import type { Counters } from "../responder/counters.ts";
 import type { Announcement } from "./messages.ts";
@@ -25,7 +25,6 @@ export class ObservedAnnouncements {
     this.#counters = counters;
   }
 
-  /** `isPeer` says whether the sender is another node of the cluster. */
   add(entry: Announcement, isPeer: boolean, now: number): void {
     const key = `${entry.interface} ${entry.address}`;
     const last = this.#lastReported.get(key);
@@ -33,7 +32,6 @@ export class ObservedAnnouncements {
     // soon gives up, so the main thread must know which MAC announced last.
     if (last !== undefined && last.mac === entry.mac && now - last.atMs < DEDUPLICATE_MS) return;
     if (!this.#limiter.tryAcquire(entry.address, "announcement", isPeer, now)) {
-      // This counter is for frames that a rate limit kept from being reported to the main thread.
       this.#counters.add("heard-not-told");
       return;
     }

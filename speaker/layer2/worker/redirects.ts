@@ -85,17 +85,14 @@ export class RedirectCorrector {
     try {
       return new PacketSocket(ETHER_TYPE_ALL, index, redirectFilter(index));
     } catch {
-      // Counts the captures that could not be started.
       this.#counters.add("redirects-unseen");
       return undefined;
     }
   }
 
   /**
-   * Sends an advertisement to every client that the kernel has redirected. `announced` holds the addresses that this
-   * node announces. It is undefined while this node must send nothing, because the process has stalled and other nodes
-   * may have taken its addresses over. The sockets are drained even then, or every poll would return at once and the
-   * caller's loop would spin.
+   * Sends an advertisement to every client that the kernel has redirected. `announced` is undefined while the worker is
+   * fenced. The sockets are drained even then, or every poll would return at once and the caller's loop would spin.
    */
   correctRedirects(announced: AddressIndex | undefined, poller: Poller): void {
     if (this.#captures.size === 0) return;

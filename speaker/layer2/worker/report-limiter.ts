@@ -1,8 +1,8 @@
 import type { ClaimKind } from "../responder/responder.ts";
 
 /**
- * How many of other hosts' ARP and NDP frames the worker thread reports to the main thread per second, so that a flood
- * of frames cannot become a flood of messages.
+ * How many of other hosts' ARP and NDP frames the worker reports to the main thread per second, so that a flood of
+ * frames cannot become a flood of messages.
  */
 export interface ReportLimits {
   readonly perAddress: number;
@@ -22,9 +22,8 @@ export const OTHER_ADDRESS_REPORT_LIMITS: ReportLimits = { perAddress: 10, total
 const WINDOW_MS = 1000;
 
 /**
- * Peers (other nodes of the cluster), foreign hosts (all other hosts) and duplicate address probes each have their own
- * limit. A foreign host therefore cannot drown out a peer, and several nodes that probe an address at once cannot hide
- * the announcement of the one that takes it.
+ * Peers, foreign hosts and duplicate address probes each have their own limit. A foreign host therefore cannot drown
+ * out a peer, and several nodes that probe an address at once cannot hide the announcement of the one that takes it.
  */
 export class ReportLimiter {
   readonly #peers: RateWindow;
@@ -37,10 +36,7 @@ export class ReportLimiter {
     this.#probes = new RateWindow(limits);
   }
 
-  /**
-   * Whether another frame for this address may be reported now. If so, it is counted against the limit. `ClaimKind` is
-   * the way in which the frame uses the address, such as an announcement, a reply or a duplicate address probe.
-   */
+  /** Whether another frame for this address may be reported now. If so, it is counted against the limit. */
   tryAcquire(address: string, frameKind: ClaimKind, isPeer: boolean, now: number): boolean {
     const window = frameKind === "probe" ? this.#probes : isPeer ? this.#peers : this.#foreignHosts;
     return window.tryAcquire(address, now);

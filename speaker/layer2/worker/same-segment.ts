@@ -38,7 +38,6 @@ export class SameSegmentDetector {
     // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.
     if (this.#wasReceivedRecently(`${receiver} ${sender}`, now)) return;
     this.#receivedAt.set(`${receiver} ${sender}`, now);
-    // The second argument names the counter to increment.
     this.#sockets.send([confirmationProbe(receiver)], "probes-sent");
   }
 

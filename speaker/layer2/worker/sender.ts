@@ -1,7 +1,4 @@
-/**
- * Runs two state machines and sends their frames: the announcer, which schedules gratuitous ARP and unsolicited NA, and
- * the prober, which checks whether any host replies for an address.
- */
+/** Runs the announcer and the prober, and sends their frames. */
 import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "../outgoing/announcer.ts";
 import { writeAnnouncement, writeProbe } from "../outgoing/outgoing-frames.ts";
 import {
@@ -29,7 +26,7 @@ export class FrameSender {
     this.#onProbeResult = onProbeResult;
   }
 
-  /** Schedules ("plans") the announcements of these addresses. `tick` sends them. */
+  /** Schedules the announcements of these addresses. `tick` sends them. */
   announce(entries: readonly AnnounceRequest[], now: number): void {
     this.#updateAnnouncer({ type: "plan", entries }, now);
   }
@@ -69,7 +66,6 @@ export class FrameSender {
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
     this.#announcer = state;
     this.#sockets.send(
-      // `form` is the kind of frame: an ARP request, an ARP reply or a neighbour advertisement.
       effects.map(({ address, interface: name, form }): OutgoingFrame => {
         const write = (mac: string, out: Uint8Array, offset: number) =>
           writeAnnouncement(form, address, mac, out, offset);
@@ -92,8 +88,6 @@ export class FrameSender {
       for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
       const probesToSend = effects.filter((effect) => effect.type === "send-probe");
       const failed = this.#sockets.send(
-        // `to` is the MAC for a unicast probe, and `from` is a local IP address to use as the sender. Both are
-        // optional.
         probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
           const write = (mac: string, out: Uint8Array, offset: number) =>
             writeProbe(address, mac, out, offset, to, from);

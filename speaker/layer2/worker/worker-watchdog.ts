@@ -1,7 +1,7 @@
 /**
- * The main thread's watchdog for the frame worker, the thread that replies to ARP and NDP. A hung worker replies to
- * nothing, but the main thread keeps renewing the node's Lease, so the node looks healthy and would be given addresses
- * again and again. The process must therefore exit, and the kubelet restarts it.
+ * The main thread's watchdog. A hung worker replies to nothing, but the main thread keeps renewing the node's Lease, so
+ * the node looks healthy and would be given addresses again and again. The process must therefore exit, and the kubelet
+ * restarts it.
  *
  * The watchdog counts ticks of the main thread's timer, not elapsed time, so that it does not fire when both threads
  * were delayed. A process that was paused for a minute sees a single tick. On a loaded machine, where both threads wait
