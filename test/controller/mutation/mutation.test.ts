@@ -1,20 +1,13 @@
 /**
- * Mutation tests for the controller. Each allocation rule is broken on purpose by replacing part of a module, and a
- * scenario or random test must then fail.
+ * Mutation tests for the controller. Each allocation invariant is broken on purpose by replacing part of a module, and
+ * a test must then fail.
  */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { IS_FULL } from "../../scale.ts";
-import type { Mutation } from "./mutation.ts";
-import { MUTATIONS } from "./table.ts";
+import { MUTATIONS, type Mutation } from "./mutations.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/**
- * Each mutation runs in its own process, which takes a second or two. `make check` runs only the first, to show that
- * the mechanism works.
- */
-const RULES = IS_FULL ? MUTATIONS : MUTATIONS.slice(0, 1);
 /** Generous, to allow for a loaded machine. */
 const LIMIT_MS = 180_000;
 
@@ -24,13 +17,21 @@ interface Report {
   readonly numRuntimeErrorTestSuites: number;
 }
 
-/** Runs the mutation's test file with the mutation applied. */
-function run({ rule, finder }: Mutation): Promise<Report> {
+/** Runs the mutation's test file with the mutation applied, in its own process. */
+function run({ invariant, detectedBy }: Mutation): Promise<Report> {
   const setup = join(ROOT, "test/controller/mutation/setup.ts");
   const jest = join(ROOT, "node_modules/jest/bin/jest.js");
-  const file = `test/controller/${finder}\\.test\\.ts$`;
-  const args = ["--experimental-vm-modules", jest, "--setupFilesAfterEnv", setup, "--json", "--silent", file];
-  const env = { ...process.env, BERTH_MUTATION: rule };
+  const args = [
+    "--experimental-vm-modules",
+    jest,
+    "--setupFilesAfterEnv",
+    setup,
+    "--json",
+    "--silent",
+    "--runTestsByPath",
+    detectedBy,
+  ];
+  const env = { ...process.env, BERTH_MUTATION: invariant };
   return new Promise((resolve, reject) => {
     execFile(
       process.execPath,
@@ -47,9 +48,9 @@ function run({ rule, finder }: Mutation): Promise<Report> {
   });
 }
 
-describe("the tests detect a violation of each rule", () => {
-  test.each(RULES)(
-    "$rule",
+describe("the tests detect a violation of each invariant", () => {
+  test.each(MUTATIONS)(
+    "$invariant",
     async (mutation) => {
       const report = await run(mutation);
       expect(report).toMatchObject({ numRuntimeErrorTestSuites: 0 });

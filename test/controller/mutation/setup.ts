@@ -1,10 +1,10 @@
 /** Jest setup file that replaces the real module with the mutated one for all later imports. */
 import { join } from "node:path";
 import { jest } from "@jest/globals";
-import { MUTATIONS } from "./table.ts";
+import { MUTATIONS } from "./mutations.ts";
 
-const mutation = MUTATIONS.find(({ rule }) => rule === process.env["BERTH_MUTATION"]);
-if (mutation === undefined) throw new Error(`no such rule: ${process.env["BERTH_MUTATION"]}`);
+const mutation = MUTATIONS.find(({ invariant }) => invariant === process.env["BERTH_MUTATION"]);
+if (mutation === undefined) throw new Error(`no such invariant: ${process.env["BERTH_MUTATION"]}`);
 const path = join(import.meta.dirname, "../../..", mutation.module);
 const real: object = await import(path);
-jest.unstable_mockModule(path, () => ({ ...real, ...mutation.breaks(real) }));
+jest.unstable_mockModule(path, () => ({ ...real, ...mutation.mutate(real) }));
