@@ -28,7 +28,8 @@ import { BgpSpeaker } from "./bgp/io/bgp-speaker.ts";
 import { createBgpEngine } from "./bgp/io/tcp-engine.ts";
 import { uplinkTargets } from "./eligibility/uplink.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
-import { listDefaultGateways, readRoutes4, readRoutes6 } from "./host/gateways.ts";
+import { listDefaultGateways } from "./host/gateways.ts";
+import { readRouteTable } from "./host/proc-files.ts";
 import { type ProxyMonitor, startProxyMonitor } from "./host/proxy-monitor.ts";
 import { startUplinkMonitor } from "./host/uplink-monitor.ts";
 import { heartbeatEventToInputs } from "./layer2/io/heartbeat-inputs.ts";
@@ -126,7 +127,7 @@ function createBgpSpeaker(
     namespace,
     deps: { clock: systemClock, random: systemRandom, log },
     createEngine: (onChange, internalIps) => createBgpEngine({ node, internalIps, clock: systemClock, log, onChange }),
-    readGateways: () => listDefaultGateways(readRoutes4(), readRoutes6()),
+    readGateways: () => listDefaultGateways(readRouteTable()),
     readLease: () => heartbeat.lease,
     onReport: (report) => heartbeat.setBgpReport(report),
   });

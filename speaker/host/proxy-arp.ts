@@ -5,8 +5,7 @@
  */
 import type { ProxyArpScope } from "../../lib/model/speaker-interface.ts";
 import type { Link } from "../sockets/link.ts";
-import { bestRoutes, DEFAULT_NETWORK, parseRoutes } from "./reverse-path.ts";
-import { procRouteNetwork } from "./route-metrics.ts";
+import { bestRoutes, DEFAULT_IPV4_KEY, isDefaultRoute, networkKey, type RouteTable, subnetKey } from "./route-table.ts";
 
 /**
  * Sets each link's `proxyArp` field, which says for which addresses the kernel does proxy ARP on that link:
@@ -15,28 +14,28 @@ import { procRouteNetwork } from "./route-metrics.ts";
  *
  * More specific routes through other links are ignored. They come and go with pods, and each change would have to be
  * published in this node's Lease.
- * @param routes4 the contents of /proc/net/route
  * @param settings the effective proxy_arp value by interface
  */
 export function withProxyArp(
   links: readonly Link[],
-  routes4: string,
+  { ipv4 }: RouteTable,
   settings: ReadonlyMap<string, number>,
 ): readonly Link[] {
   if (settings.values().every((value) => value === 0)) return links;
-  const routes = parseRoutes(routes4);
+  const routes = ipv4.filter(({ isUp }) => isUp);
   const best = bestRoutes(routes);
   return links.map((link) => {
     if ((settings.get(link.name) ?? 0) === 0) return link;
     const isRoutedElsewhere = (network: string): boolean => (best.get(network)?.interface ?? link.name) !== link.name;
-    const subnets = link.addresses.map(procRouteNetwork).filter((network) => best.has(network));
-    // Any other route through this link could cover the virtual IP, and then the kernel would not reply for it here.
+    const subnets = link.addresses.map(subnetKey).filter((network) => best.has(network));
+    // Any other route through this link could cover the Service address, and then the kernel would not reply for it here.
     const hasNoOtherRoutes = routes.every(
-      (route) => route.interface !== link.name || route.network === DEFAULT_NETWORK || subnets.includes(route.network),
+      (route) =>
+        route.interface !== link.name || isDefaultRoute(route) || subnets.includes(networkKey(route.destination)),
     );
     const proxyArp: ProxyArpScope[] = [];
     if (subnets.length > 0 && subnets.every(isRoutedElsewhere)) proxyArp.push("subnets");
-    if (hasNoOtherRoutes && isRoutedElsewhere(DEFAULT_NETWORK)) proxyArp.push("others");
+    if (hasNoOtherRoutes && isRoutedElsewhere(DEFAULT_IPV4_KEY)) proxyArp.push("others");
     return proxyArp.length === 0 ? link : { ...link, proxyArp };
   });
 }

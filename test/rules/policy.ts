@@ -99,7 +99,7 @@ export const shells: readonly string[] = [
   "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
   "speaker/lease/{heartbeat-loop,lease-owner}.ts",
   "speaker/{watches,node-watches,write-event}.ts",
-  "speaker/host/{gateways,metrics,proxy-monitor,uplink-monitor}.ts",
+  "speaker/host/{metrics,proc-files,proxy-monitor,uplink-monitor}.ts",
   "speaker/lifecycle/{metrics-server,preflight}.ts",
   "speaker/layer2/sockets/**",
   "speaker/sockets/{libc,netlink,rtnetlink,poller,ping,router-solicitation,ip-socket,udp,wireless}.ts",

@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
-import { parseGateways, readRoutes4, readRoutes6 } from "../../host/gateways.ts";
+import { gatewaysByInterface } from "../../host/gateways.ts";
+import { readRouteTable } from "../../host/proc-files.ts";
 import { kernelSourceAddress } from "../../sockets/udp.ts";
 import type { SessionConfig } from "../engine.ts";
 import {
@@ -95,7 +96,7 @@ export class SessionAddresses {
       addresses: this.#addresses,
       internalIps: (this.#options.internalIps?.() ?? []).map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : [])),
       inUse: this.#inUse,
-      defaultInterfaces: isLoopback(address) ? [...parseGateways(readRoutes4(), readRoutes6()).keys()] : [],
+      defaultInterfaces: isLoopback(address) ? [...gatewaysByInterface(readRouteTable()).keys()] : [],
     };
   }
 }

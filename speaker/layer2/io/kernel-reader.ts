@@ -1,18 +1,18 @@
 /**
- * Polls arp_ignore, proxy_arp, rp_filter and the routes. They are read from files, which give no notification of
- * changes. Changes are posted as inputs to the main loop of the speaker, Berth's per-node process.
+ * Polls arp_ignore, proxy_arp, rp_filter and the routes, which give no notification of changes. Changes are posted as
+ * inputs to the main loop.
  */
-
-import { parseGateways, readFibTrie, readRoutes4, readRoutes6, withGateways } from "../../host/gateways.ts";
+import { gatewaysByInterface, withGateways } from "../../host/gateways.ts";
+import { readFibTrie, readKernelSetting, readRouteFiles } from "../../host/proc-files.ts";
 import { withProxyArp } from "../../host/proxy-arp.ts";
 import { withReturnRoutes } from "../../host/return-routes.ts";
 import { findReversePathDrops } from "../../host/reverse-path.ts";
 import { withRouteMetrics } from "../../host/route-metrics.ts";
+import { parseRouteTable } from "../../host/route-table.ts";
 import type { Link } from "../../sockets/link.ts";
 import { usableInterfaces } from "../candidates/interfaces.ts";
 import { localAddresses, parseLocalRoutes } from "../candidates/kernel-replies.ts";
 import type { SpeakerInput } from "../node/state.ts";
-import { readKernelSetting } from "./kernel-settings.ts";
 
 /**
  * Local routes (/proc/net/fib_trie) are read only on every twelfth poll, because the file can be large. With kube-proxy
@@ -52,27 +52,27 @@ export class KernelReader {
   read(): void {
     if (this.#links === undefined) return;
     const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);
-    const [routes4, routes6] = [readRoutes4(), readRoutes6()];
+    const routeFiles = readRouteFiles();
     const arpIgnore = readKernelSetting("arp_ignore", interfaces);
     const rpFilter = readKernelSetting("rp_filter", interfaces);
     const proxyArp = readKernelSetting("proxy_arp", interfaces);
     const isFibTrieDue = this.#readCount++ % READS_PER_FIB_TRIE_READ === 0;
-    const reading = JSON.stringify([routes4, routes6, [...arpIgnore], [...rpFilter], [...proxyArp]]);
+    const reading = JSON.stringify([routeFiles, [...arpIgnore], [...rpFilter], [...proxyArp]]);
     if (reading === this.#lastReading && !isFibTrieDue) return;
     this.#lastReading = reading;
     this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
-    const gateways = parseGateways(routes4, routes6);
+    const routes = parseRouteTable(...routeFiles);
+    const gateways = gatewaysByInterface(routes);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
-    // For each interface, the clients whose packets the kernel drops because of rp_filter.
-    const reversePathDrops = findReversePathDrops(routes4, rpFilter, this.#links);
+    const reversePathDrops = findReversePathDrops(routes, rpFilter, this.#links);
     this.#postIfChanged({ type: "reverse-path-drops", byInterface: reversePathDrops }, reversePathDrops);
     if (isFibTrieDue) {
       const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
       this.#postIfChanged({ type: "local-routes", networks }, networks);
     }
-    const linksWithProxyArp = withProxyArp(this.#links, routes4, proxyArp);
-    const linksWithGateways = withGateways(withRouteMetrics(linksWithProxyArp, routes4, routes6), routes4, routes6);
-    const links = withReturnRoutes(linksWithGateways, routes4, routes6);
+    const linksWithProxyArp = withProxyArp(this.#links, routes, proxyArp);
+    const linksWithGateways = withGateways(withRouteMetrics(linksWithProxyArp, routes), routes);
+    const links = withReturnRoutes(linksWithGateways, routes);
     const broadcastLinks = links.filter((link) => link.broadcast);
     this.#postIfChanged({ type: "worker", message: { type: "links", links } }, broadcastLinks);
   }

@@ -7,6 +7,7 @@ import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import { listDefaultGateways } from "../../../speaker/host/gateways.ts";
+import { routeTable } from "../host/proc-routes.ts";
 import { ADDRESS, Harness, HEALTHY, nextUpdate, peer } from "./speaker-harness.ts";
 
 interface RouteCase {
@@ -181,11 +182,9 @@ describe("sessions", () => {
   });
 
   test("use the IPv6 gateway only if there is no IPv4 one", () => {
-    const routes4 = "eth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000";
-    const zeros = "0".repeat(32);
-    const routes6 = `${zeros} 00 ${zeros} 00 fe800000000000000000000000000001 00000400 00000001 00000000 00000003 eth0`;
-    expect(listDefaultGateways(routes4, routes6)).toEqual(["10.0.0.1"]);
-    expect(listDefaultGateways("", routes6)).toEqual(["fe80::1%eth0"]);
+    const ipv6 = "eth0 ::/0 via fe80::1";
+    expect(listDefaultGateways(routeTable(["eth0 0.0.0.0/0 via 10.0.0.1", ipv6]))).toEqual(["10.0.0.1"]);
+    expect(listDefaultGateways(routeTable([ipv6]))).toEqual(["fe80::1%eth0"]);
   });
 
   test("open only once this process holds the Lease and has all routes", async () => {

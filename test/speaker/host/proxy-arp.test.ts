@@ -7,6 +7,7 @@ import { withProxyArp } from "../../../speaker/host/proxy-arp.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { findArpProxy } from "../../../speaker/layer2/candidates/proxy-arp.ts";
 import { speakerFromLease } from "../../../speaker/layer2/peers/peers.ts";
+import { routeTable } from "./proc-routes.ts";
 
 const link = {
   index: 1,
@@ -18,9 +19,8 @@ const link = {
   broadcast: true,
   addresses: [{ address: "10.0.1.7", prefixLength: 24, metric: 0 }],
 };
-/** 10.0.N.0/24, as /proc/net/route has it. */
-const subnet = (name: string, n: number, metric = 0) => `${name} 000${n}000A 00000000 0001 0 0 ${metric} 00FFFFFF`;
-const defaultRoute = (name: string) => `${name} 00000000 0100000A 0003 0 0 0 00000000`;
+const subnet = (name: string, n: number, metric = 0) => `${name} 10.0.${n}.0/24 metric ${metric}`;
+const defaultRoute = (name: string) => `${name} 0.0.0.0/0 via 10.0.0.1`;
 
 test.each([
   ["replies when the default route uses another interface", "10.0.2.9", 1, [defaultRoute("eth0")], true],
@@ -36,14 +36,14 @@ test.each([
     false,
   ],
   ["IPv6", "fd00::9", 1, [defaultRoute("eth0")], false],
-])("%s", (_, address, setting, routes, answers) => {
-  const table = ["Iface", subnet("eth1", 1, 100), ...routes].join("\n");
+])("%s", (_, address, setting, routes, replies) => {
+  const table = routeTable([subnet("eth1", 1, 100), ...routes]);
   const interfaces = usableInterfaces(withProxyArp([link], table, new Map([["eth1", setting]])));
   const annotations = { "berth.dev/interfaces": serializeInterfaces({ interfaces }) };
   const lease = parseSpeakerLease({ metadata: { name: "berth-speaker-b", annotations } });
   const ip = parseIp(address);
   if (lease === undefined || !ip.ok) throw new Error("not read");
   const nodes = [{ name: "b", node: undefined, speaker: speakerFromLease(lease, false) }];
-  expect(findArpProxy(ip.value, ["eth1"], "a", nodes)).toEqual(answers ? { node: "b", interface: "eth1" } : undefined);
+  expect(findArpProxy(ip.value, ["eth1"], "a", nodes)).toEqual(replies ? { node: "b", interface: "eth1" } : undefined);
   expect(findArpProxy(ip.value, ["eth1"], "b", nodes)).toBeUndefined();
 });

@@ -1,22 +1,17 @@
-/**
- * Which clients reverse path filtering drops on a node with several interfaces. Routes are lines of /proc/net/route, in
- * its byte order.
- */
+/** Which clients reverse path filtering drops on a node with several interfaces. */
 import { expect, test } from "@jest/globals";
 import {
   findReversePathDrops,
   type ReversePathDrop,
   reversePathDropMessage,
 } from "../../../speaker/host/reverse-path.ts";
+import { routeTable } from "./proc-routes.ts";
 
-const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
-const network = (name: string, destination: string, metric: number): string =>
-  `${name}\t${destination}\t00000000\t0001\t0\t0\t${metric}\t00FFFFFF\t0\t0\t0`;
-const byDefault = (name: string, metric: number): string =>
-  `${name}\t00000000\t0101A8C0\t0003\t0\t0\t${metric}\t00000000\t0\t0\t0`;
+const network = (name: string, cidr: string, metric: number): string => `${name} ${cidr} metric ${metric}`;
+const byDefault = (name: string, metric: number): string => `${name} 0.0.0.0/0 via 192.168.1.1 metric ${metric}`;
 
-const HOME = "0001A8C0";
-const FACTORY = "0002A8C0";
+const HOME = "192.168.1.0/24";
+const FACTORY = "192.168.2.0/24";
 const WIRED = [byDefault("eth0", 100), network("eth0", HOME, 100)];
 const WIFI = [byDefault("wlan0", 600), network("wlan0", HOME, 600)];
 
@@ -24,7 +19,7 @@ const WIFI = [byDefault("wlan0", 600), network("wlan0", HOME, 600)];
 function droppedClients(routes: readonly string[], filters: Readonly<Record<string, number>>, own: readonly string[]) {
   const addresses = own.map((address) => ({ address, prefixLength: 24, metric: 0 }));
   const links = Object.keys(filters).map((name) => ({ name, addresses }));
-  return findReversePathDrops([HEAD, ...routes, ""].join("\n"), new Map(Object.entries(filters)), links);
+  return findReversePathDrops(routeTable(routes), new Map(Object.entries(filters)), links);
 }
 
 test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly<Record<string, ReversePathDrop>>]>([
@@ -51,8 +46,8 @@ test.each<[string, readonly string[], Readonly<Record<string, number>>, Readonly
   ["no router at all", [network("eth0", HOME, 0), network("eth1", FACTORY, 0)], { eth0: 1, eth1: 1 }, {}],
   ["loose (2) and off (0) drop nothing", [...WIRED, ...WIFI], { eth0: 2, wlan0: 2, eth1: 0 }, {}],
   ["no routes", [], { eth0: 1 }, {}],
-])("%s", (_, routes, filters, unheard) => {
-  expect(droppedClients(routes, filters, ["192.168.1.2"])).toEqual(unheard);
+])("%s", (_, routes, filters, expected) => {
+  expect(droppedClients(routes, filters, ["192.168.1.2"])).toEqual(expected);
 });
 
 test.each<[string, readonly string[], number, readonly string[], ReversePathDrop | undefined]>([

@@ -1,18 +1,13 @@
-/**
- * Metrics of routes that were not created by the kernel. Routes are lines of /proc/net/route and /proc/net/ipv6_route.
- */
+/** Metrics of routes that were not created by the kernel. */
 import { expect, test } from "@jest/globals";
 import { withRouteMetrics } from "../../../speaker/host/route-metrics.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
+import { routeTable } from "./proc-routes.ts";
 
-const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
-const route4 = (name: string, destination: string, metric: number, flags = "0001", mask = "00FFFFFF"): string =>
-  `${name}\t${destination}\t00000000\t${flags}\t0\t0\t${metric}\t${mask}\t0\t0\t0`;
-const route6 = (name: string, metric: string, flags = "00000001"): string =>
-  `${"20010db8".padEnd(32, "0")} 40 ${"0".repeat(32)} 00 ${"0".repeat(32)} ${metric} 00000001 00000000 ${flags}     ${name}`;
+const route4 = (name: string, metric: number): string => `${name} 192.168.1.0/24 metric ${metric}`;
+const route6 = (name: string, metric: number): string => `${name} 2001:db8::/64 metric ${metric}`;
 const NONE = Number.MAX_SAFE_INTEGER;
-const HOME = "0001A8C0";
 
 function link(name: string, index: number, ...addresses: readonly (readonly [string, number, number])[]): Link {
   const own = addresses.map(([address, prefixLength, metric]) => ({ address, prefixLength, metric }));
@@ -20,44 +15,38 @@ function link(name: string, index: number, ...addresses: readonly (readonly [str
   return { index, name, mac, carrier: true, master: "", kind: "", broadcast: true, addresses: own };
 }
 
-test.each<[string, readonly string[], readonly string[], readonly number[]]>([
-  ["uses the metric of the subnet route", [route4("eth0", HOME, 100)], [route6("eth0", "00000064")], [100, 100]],
-  [
-    "uses the lowest of several metrics",
-    [route4("eth0", HOME, 100), route4("eth0", HOME, 50)],
-    [route6("eth0", "00000400")],
-    [50, 1024],
-  ],
-  ["a route without a metric is lowest", [route4("eth0", HOME, 0)], [route6("eth0", "00000100")], [0, 256]],
-  ["ignores routes of other interfaces", [route4("eth1", HOME, 100)], [route6("eth1", "00000064")], [NONE, NONE]],
+test.each<[string, readonly string[], readonly number[]]>([
+  ["uses the metric of the subnet route", [route4("eth0", 100), route6("eth0", 100)], [100, 100]],
+  ["uses the lowest of several metrics", [route4("eth0", 100), route4("eth0", 50), route6("eth0", 1024)], [50, 1024]],
+  ["a route without a metric is lowest", [route4("eth0", 0), route6("eth0", 256)], [0, 256]],
+  ["ignores routes of other interfaces", [route4("eth1", 100), route6("eth1", 100)], [NONE, NONE]],
   [
     "ignores routes through a router, routes that are down and routes to part of the subnet",
-    [route4("eth0", HOME, 1, "0003"), route4("eth0", HOME, 1, "0000"), route4("eth0", HOME, 1, "0001", "80FFFFFF")],
-    [route6("eth0", "00000001", "00000003")],
+    [
+      "eth0 192.168.1.0/24 via 192.168.1.1",
+      "eth0 192.168.1.0/24 down",
+      "eth0 192.168.1.0/25",
+      "eth0 2001:db8::/64 via fe80::1",
+    ],
     [NONE, NONE],
   ],
-  ["ignores unparsable tables", ["x", ""], ["a b c"], [NONE, NONE]],
-])("%s", (_, four, six, expected) => {
+  ["an empty table gives the highest metric", [], [NONE, NONE]],
+])("%s", (_, routes, expected) => {
   const eth0 = link("eth0", 2, ["192.168.1.7", 24, 0], ["2001:db8::7", 64, 0]);
-  const [found] = withRouteMetrics([eth0], [HEAD, ...four].join("\n"), six.join("\n"));
+  const [found] = withRouteMetrics([eth0], routeTable(routes));
   expect(found?.addresses.map((own) => own.metric)).toEqual(expected);
 });
 
 test("prefers wired to Wi-Fi in one network, even if the kernel created the IPv6 routes", () => {
   const wifi = link("wlan0", 2, ["192.168.1.7", 24, 0], ["2001:db8::7", 64, 0]);
-  const wire = link("eth0", 3, ["192.168.1.8", 24, 0], ["2001:db8::8", 64, 0]);
-  const routes4 = [HEAD, route4("wlan0", HOME, 600), route4("eth0", HOME, 100)].join("\n");
-  const routes6 = [route6("wlan0", "00000100"), route6("eth0", "00000100")].join("\n");
+  const wired = link("eth0", 3, ["192.168.1.8", 24, 0], ["2001:db8::8", 64, 0]);
+  const routes = routeTable([route4("wlan0", 600), route4("eth0", 100), route6("wlan0", 256), route6("eth0", 256)]);
   const names = (links: readonly Link[]) => usableInterfaces(links).map((one) => one.name);
-  expect(names([wifi, wire])).toEqual(["wlan0", "eth0"]);
-  expect(names(withRouteMetrics([wifi, wire], routes4, routes6))).toEqual(["eth0", "wlan0"]);
+  expect(names([wifi, wired])).toEqual(["wlan0", "eth0"]);
+  expect(names(withRouteMetrics([wifi, wired], routes))).toEqual(["eth0", "wlan0"]);
 });
 
 test("treats an address's own metric as that of the kernel's route", () => {
-  const [found] = withRouteMetrics(
-    [link("eth0", 2, ["192.168.1.7", 24, 202])],
-    `${HEAD}\n${route4("eth0", HOME, 9)}`,
-    "",
-  );
+  const [found] = withRouteMetrics([link("eth0", 2, ["192.168.1.7", 24, 202])], routeTable([route4("eth0", 9)]));
   expect(found?.addresses[0]?.metric).toBe(202);
 });

@@ -5,7 +5,8 @@
 import { createInterface } from "node:readline";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { uplinkTargets } from "../../../speaker/eligibility/uplink.ts";
-import { parseGateways, readRoutes4, readRoutes6 } from "../../../speaker/host/gateways.ts";
+import { gatewaysByInterface } from "../../../speaker/host/gateways.ts";
+import { readRouteTable } from "../../../speaker/host/proc-files.ts";
 import { startUplinkMonitor } from "../../../speaker/host/uplink-monitor.ts";
 import { ping } from "../../../speaker/sockets/ping.ts";
 
@@ -14,7 +15,7 @@ const stop = startUplinkMonitor({
   log: silentLogger,
   initiallyLost: [],
   interfaces: () => ["eth0", "eth1"],
-  targets: () => uplinkTargets(["eth0", "eth1"], parseGateways(readRoutes4(), readRoutes6())),
+  targets: () => uplinkTargets(["eth0", "eth1"], gatewaysByInterface(readRouteTable())),
   onLost: (lost) => say({ lost }),
   sendPing: async (target, timeoutMs, name) => {
     const pong = await ping(target, timeoutMs, name);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
+import { readKernelSetting } from "../../../../speaker/host/proc-files.ts";
 import { usableInterfaces, withParsedSubnets } from "../../../../speaker/layer2/candidates/interfaces.ts";
 import {
   findKernelAnsweredAddresses,
@@ -6,7 +7,6 @@ import {
   parseLocalRoutes,
   parseNetworkRanges,
 } from "../../../../speaker/layer2/candidates/kernel-replies.ts";
-import { readKernelSetting } from "../../../../speaker/layer2/io/kernel-settings.ts";
 import type { Link, LinkAddress } from "../../../../speaker/sockets/link.ts";
 import { virtualIP } from "../../../sim/world/objects.ts";
 

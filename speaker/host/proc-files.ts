@@ -1,6 +1,25 @@
+/**
+ * Reads the routes and sysctls of this process's network namespace. /proc has no change notifications, so the callers
+ * poll.
+ */
 import { readFileSync } from "node:fs";
+import { parseRouteTable, type RouteTable } from "./route-table.ts";
 
 const IPV4_CONF_DIR = "/proc/sys/net/ipv4/conf";
+
+export function readRouteTable(): RouteTable {
+  return parseRouteTable(...readRouteFiles());
+}
+
+/** The input of `parseRouteTable`, for a caller that parses it only when it has changed. */
+export function readRouteFiles(): readonly [ipv4: string, ipv6: string] {
+  return [readFileOrEmpty("/proc/net/route"), readFileOrEmpty("/proc/net/ipv6_route")];
+}
+
+/** Reads the dump of all IPv4 routing tables. Unlike /proc/net/route, it includes local routes. */
+export function readFibTrie(): string {
+  return readFileOrEmpty("/proc/net/fib_trie");
+}
 
 /**
  * Reads the effective value of an IPv4 sysctl for each interface. For these three settings that is the larger of `all`
@@ -22,4 +41,13 @@ export function readKernelSetting(
   const all = readValue("all");
   const values = interfaces.map((name): [string, number] => [name, Math.max(all, readValue(name))]);
   return new Map(values.filter(([, value]) => !Number.isNaN(value)));
+}
+
+/** A file is missing if the kernel lacks its IP family. */
+function readFileOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
 }
