@@ -5,6 +5,8 @@
  * A capture that drops a frame fails its run. On a busy machine, captures once missed 0.1 s of announcements, so the
  * second round, 1.1 s later, counted as the first and gave times of 1.6 to 2.1 s.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Berth } from "../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../e2e/manifests.ts";
 import { type Figure, type Measurement, runs } from "./figures.ts";
@@ -90,7 +92,7 @@ async function moveAllToVictim(berth: Berth, stage: MatrixFixture, addresses: re
     await gathered(berth);
     await stage.moveAllToVictim();
     await berth.apply(massPool(undefined));
-    await new Promise((resolve) => setTimeout(resolve, 8_000));
+    await sleep(8_000);
     const held = await onVictim(berth, addresses);
     if (held === addresses.length) return;
     // A victim that has just returned may become the holder before it is ready, and then loses the addresses again.
@@ -108,12 +110,12 @@ async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly s
   const isRecorded = async (): Promise<number | undefined> =>
     (await onVictim(berth, addresses)) === 0 ? Date.now() - pulledAt : undefined;
   const recordedMs = await lab.waitFor("the holder records", isRecorded, { timeoutMs: RECORDED_MS, everyMs: 1_000 });
-  await new Promise((resolve) => setTimeout(resolve, Math.max(0, pulledAt + LISTEN_MS - Date.now())));
+  await sleep(Math.max(0, pulledAt + LISTEN_MS - Date.now()));
   await stage.waitForConnections(100);
   const byService = await stage.finish(pulledAt);
   await capture.stop();
   const first = new Map<string, number>();
-  for (const { address, mac, timeMs } of claimsOf(capture.views)) {
+  for (const { address, mac, timeMs } of claimsOf(capture.decoded)) {
     const isOthers = mac !== lab.node(VICTIM).mac && timeMs >= pulledAt;
     if (isOthers && !first.has(address)) first.set(address, timeMs - pulledAt);
   }

@@ -8,6 +8,7 @@
  * To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
  */
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { type Figure, type Measurement, percentile, tenths } from "./figures.ts";
 import { createUnannouncedServices, deleteUnannouncedServices } from "./unannounced-services.ts";
@@ -36,7 +37,7 @@ export async function memoryOf(
   component: "controller" | "speaker",
   settleMs = SETTLE_MS,
 ): Promise<Measurement> {
-  await new Promise((resolve) => setTimeout(resolve, settleMs));
+  await sleep(settleMs);
   const samples: number[] = [];
   const anon: number[] = [];
   for (const { metadata, spec } of await berth.pods(component)) {

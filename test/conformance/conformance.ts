@@ -50,7 +50,7 @@ async function listSpecs(specs: string): Promise<readonly string[]> {
 
 /** Makes c1 a client from another subnet. */
 async function moveClientOutside(lab: Lab): Promise<void> {
-  const ip = (station: string, line: string) => runOrThrow(["ip", "-n", lab.namespaceOf(station), ...line.split(" ")]);
+  const ip = (host: string, line: string) => runOrThrow(["ip", "-n", lab.namespaceOf(host), ...line.split(" ")]);
   await ip("c1", `address add ${CLIENT}/32 dev lo`);
   await ip("c1", `route add ${ADDRESSES} dev eth0 src ${CLIENT}`);
   for (const { name, ipv4 } of lab.nodes) {
@@ -70,8 +70,8 @@ async function startDns(lab: Lab, program: string): Promise<void> {
 /** Runs one spec in its own process and prints the result. */
 async function passes(lab: Lab, specs: string, name: string, number: number): Promise<boolean> {
   const report = join(directory, `${number}.json`);
-  const isDecided = name.includes(EXPECTED_FAILURE);
-  const minutes = isDecided ? 1 : 20;
+  const isExpectedToFail = name.includes(EXPECTED_FAILURE);
+  const minutes = isExpectedToFail ? 1 : 20;
   const argv = [
     ...[specs, `--kubeconfig=${lab.kubeconfigPath}`, `--kubectl-path=${lab.kubectlPath}`, "--provider=skeleton"],
     ...[`--ginkgo.focus=\\Q${name}\\E$`, `--ginkgo.timeout=${minutes}m`, `--ginkgo.json-report=${report}`],
@@ -81,7 +81,7 @@ async function passes(lab: Lab, specs: string, name: string, number: number): Pr
   const { stdout, stderr } = await lab.exec("c1", argv, { timeoutMs: (minutes + 5) * 60_000, env: {} });
   await writeFile(join(directory, `${number}.log`), stdout + stderr);
   const isPassed = (await passedIn(report).catch(() => [])).length === 1;
-  const failure = isDecided ? "failed as expected" : `FAILED (build/conformance/${number}.log)`;
+  const failure = isExpectedToFail ? "failed as expected" : `FAILED (build/conformance/${number}.log)`;
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   console.log(`${isPassed ? "passed" : failure}, ${seconds} s: ${name.replace(/ ?\[.*?\]/g, "").trim()}`);
   return isPassed;

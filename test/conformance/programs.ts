@@ -48,11 +48,11 @@ async function writeImage(path: string, name: string, agnhost: string): Promise<
 }
 
 /** Compiles for minutes unless the result is cached. Writes the image into `directory`. */
-export async function preparePrograms(directory: string, say: LogProgress): Promise<Programs> {
-  await ensurePackages(say);
-  const specs = await goProgram(import.meta.dirname, "specs", say, "./specs");
-  const dns = await goProgram(import.meta.dirname, "dns", say, "./dns");
-  const agnhost = await goProgram(import.meta.dirname, "agnhost", say, "tool");
+export async function preparePrograms(directory: string, log: LogProgress): Promise<Programs> {
+  await ensurePackages(log);
+  const specs = await goProgram(import.meta.dirname, "specs", log, "./specs");
+  const dns = await goProgram(import.meta.dirname, "dns", log, "./dns");
+  const agnhost = await goProgram(import.meta.dirname, "agnhost", log, "tool");
   const image = join(directory, "agnhost.tar");
   await writeImage(image, (await runOrThrow([specs, "--image-name"])).trim(), agnhost);
   return { specs, dns, image };

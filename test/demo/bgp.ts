@@ -8,7 +8,7 @@ import { logPath } from "../lab/host/programs.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, remoteNamespace } from "../lab/network/remote-segment.ts";
 import { dataDir } from "../lab/paths.ts";
-import { curl, heading, say, show, suggestCommands } from "./common.ts";
+import { curl, heading, log, show, suggestCommands } from "./common.ts";
 import { runPodsOnOtherNodes } from "./pods.ts";
 
 /** Not "hello", which may have addresses from the layer 2 demo in the same lab. */
@@ -18,7 +18,7 @@ const FAILING_NODE = "n2";
 /** FRR outlives the demo. Its processes and files are the lab's, so that `make lab-down` removes them. */
 async function startRouter(lab: Lab): Promise<void> {
   if (existsSync(`/var/run/netns/${remoteNamespace}`)) return;
-  say("starting the router, FRR, on the nodes' default gateway");
+  log("starting the router, FRR, on the nodes' default gateway");
   process.env["TMPDIR"] = dataDir;
   const host = lab.host(ROUTER_HOSTS.frr);
   const detached = ["setsid", "sh", "-c", 'exec "$@" >>"$0" 2>&1', logPath("frr")];
@@ -43,12 +43,12 @@ async function failNode(berth: Berth, address: string): Promise<void> {
   heading(`Node failure: enabling BFD, then disconnecting ${FAILING_NODE} while the client connects every 10 ms`);
   await berth.kubectl("patch", "bgpp/router", "--type=merge", "-p", '{"spec":{"bfd":{}}}');
   await berth.kubectl("wait", "bgpp/router", "--for=jsonpath={.status.bfd}=3/3", "--timeout=60s");
-  say("set spec.bfd to {} in the BGPPeer; BFD is up on all nodes");
+  log("set spec.bfd to {} in the BGPPeer; BFD is up on all nodes");
   const client = lab.connect("remote", target(address));
   await client.untilOk(100);
   await lab.pullCable(FAILING_NODE);
   const pulledAt = performance.now();
-  say(`disconnected ${FAILING_NODE} (${lab.node(FAILING_NODE).ipv4}) from the network`);
+  log(`disconnected ${FAILING_NODE} (${lab.node(FAILING_NODE).ipv4}) from the network`);
   await showRoute(lab, address, 2);
   const elapsedS = (performance.now() - pulledAt) / 1000;
   await client.untilOk(100);
@@ -60,14 +60,14 @@ async function failNode(berth: Berth, address: string): Promise<void> {
   );
   await lab.plugCable(FAILING_NODE);
   await berth.kubectl("uncordon", FAILING_NODE);
-  say(`reconnected ${FAILING_NODE}`);
+  log(`reconnected ${FAILING_NODE}`);
   await showRoute(lab, address, 3);
 }
 
 export async function demoBgp(berth: Berth): Promise<void> {
   const { lab } = berth;
   await startRouter(lab);
-  say(`applying examples/bgp.yaml (a BGPPeer and an IPPool) with the lab's subnets, and the Service ${SERVICE}`);
+  log(`applying examples/bgp.yaml (a BGPPeer and an IPPool) with the lab's subnets, and the Service ${SERVICE}`);
   const [deployment = {}] = example("first-service");
   const annotations = { "berth.dev/pool": "routed" };
   const hello = service(SERVICE, { app: "hello", ports: [80], families: "RequireDualStack", annotations });

@@ -5,7 +5,7 @@ import { ownershipOf, readState } from "../lab/state.ts";
 
 const startedAt = performance.now();
 
-export function say(line: string): void {
+export function log(line: string): void {
   console.log(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${line}`);
 }
 
@@ -20,25 +20,25 @@ export async function show(berth: Berth, ...args: readonly string[]): Promise<vo
 
 export async function curl(lab: Lab, client: string, address: string): Promise<void> {
   const url = `http://${target(address)}/`;
-  const answer = await lab.exec(client, ["curl", "-sS", "--max-time", "5", url], { timeoutMs: 10_000 });
-  console.log(`client ${client}$ curl ${url}\n${(answer.stdout || answer.stderr).trimEnd()}`);
+  const response = await lab.exec(client, ["curl", "-sS", "--max-time", "5", url], { timeoutMs: 10_000 });
+  console.log(`client ${client}$ curl ${url}\n${(response.stdout || response.stderr).trimEnd()}`);
 }
 
 async function startOrAttachLab(): Promise<Lab> {
   if (ownershipOf(readState()) === "kept") {
-    say("using the lab that is already running");
+    log("using the lab that is already running");
     const running = attach();
     await running.heal();
     return running;
   }
-  return startLab({ keep: true, say });
+  return startLab({ keep: true, log });
 }
 
 export async function installBerth(): Promise<Berth> {
   const berth = new Berth(await startOrAttachLab());
-  say("installing Berth: loading its image on every node, then applying deploy/berth.yaml");
+  log("installing Berth: loading its image on every node, then applying deploy/berth.yaml");
   await berth.install();
-  say("Berth is ready: two controllers, and a speaker on every node");
+  log("Berth is ready: two controllers, and a speaker on every node");
   return berth;
 }
 

@@ -3,7 +3,7 @@
  */
 import { type Berth, target } from "../e2e/berth.ts";
 import { example } from "../e2e/manifests.ts";
-import { curl, heading, say, show, suggestCommands } from "./common.ts";
+import { curl, heading, log, show, suggestCommands } from "./common.ts";
 import { runPodsOnOtherNodes } from "./pods.ts";
 
 async function failover(berth: Berth, address: string): Promise<void> {
@@ -14,9 +14,9 @@ async function failover(berth: Berth, address: string): Promise<void> {
   await client.untilOk(100);
   await curl(berth.lab, "c1", address);
   await berth.lab.pullCable(holder);
-  say(`disconnected ${holder} from the network`);
+  log(`disconnected ${holder} from the network`);
   const next = await berth.holder(address, (node) => node !== holder, 60_000);
-  say(`${next} took over ${address}`);
+  log(`${next} took over ${address}`);
   await client.untilOk(100, 60_000);
   const summary = await client.finish();
   await curl(berth.lab, "c1", address);
@@ -27,11 +27,11 @@ async function failover(berth: Berth, address: string): Promise<void> {
   );
   await berth.lab.plugCable(holder);
   await berth.kubectl("uncordon", holder);
-  say(`reconnected ${holder}; the address stays on ${next}`);
+  log(`reconnected ${holder}; the address stays on ${next}`);
 }
 
 export async function demoLayer2(berth: Berth): Promise<void> {
-  say("applying examples/first-pool.yaml and examples/first-service.yaml, with the lab's subnets and image");
+  log("applying examples/first-pool.yaml and examples/first-service.yaml, with the lab's subnets and image");
   await berth.apply(...example("first-pool"), ...example("first-service"));
   await berth.rollout("hello");
   const addresses = await berth.addresses("hello", 2);

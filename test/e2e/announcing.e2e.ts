@@ -30,7 +30,7 @@ describe("editing a pool's l2 block while its address is in use", () => {
     const fromMs = Date.now();
     await sleep(ms);
     await capture.stop();
-    const probes = capture.views.filter(({ arp, nd, timeMs }) => {
+    const probes = capture.decoded.filter(({ arp, nd, timeMs }) => {
       if (timeMs < fromMs || timeMs >= fromMs + ms) return false;
       // Gratuitous ARP does not count, nor do the probes before first use, which have no sender address.
       if (arp?.operation === "request")

@@ -437,7 +437,7 @@ export class Berth {
     }
     const host = this.lab.host(client);
     const own = device === "eth0" ? host.mac : secondInterfaceOf(host).mac;
-    const macs = capture.views.flatMap((frame) => {
+    const macs = capture.decoded.flatMap((frame) => {
       if (frame.timeMs < from || frame.source === own) return [];
       if (frame.arp?.operation === "reply" && frame.arp.senderIp === address) return [frame.arp.senderMac];
       if (frame.nd?.kind === "advertisement" && frame.nd.target === address) return [frame.nd.linkLayerAddress ?? "?"];

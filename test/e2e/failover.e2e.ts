@@ -62,7 +62,7 @@ describe("failover", () => {
     await sleep(8_000);
     expect(await berth.replyingMacs(address)).toEqual([lab.node(after).mac]);
     await capture.stop();
-    const stale = capture.views.filter(
+    const stale = capture.decoded.filter(
       ({ source, arp }) => source === lab.node(before).mac && arp?.senderIp === address,
     );
     expect(stale).toEqual([]);

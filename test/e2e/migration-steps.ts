@@ -6,7 +6,7 @@ import { root } from "../../scripts/image/names.ts";
 import { readPage } from "../docs/tables.ts";
 import { runOrThrow, shellQuote, writeScript } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
-import { helmProgram } from "../lab/toolchain/toolchain.ts";
+import { helmProgram, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { withLabSubnets } from "./manifests.ts";
 
 /** Returns a section's blocks of commands and its YAML listing, with the lab's subnets. */
@@ -33,7 +33,7 @@ export class UserShell {
     const shell = new UserShell(lab);
     const path = (name: string) => join(shell.#directory, name);
     for (const name of ["charts", "deploy"]) symlinkSync(join(root, name), path(name));
-    symlinkSync(await helmProgram((line) => process.stderr.write(`helm: ${line}\n`)), path("helm"));
+    symlinkSync(await helmProgram(progressLogger("helm")), path("helm"));
     const plugin = [process.execPath, join(root, "cli/main.ts")].map(shellQuote).join(" ");
     writeScript(path("kubectl-berth"), `#!/bin/sh\nexec ${plugin} "$@"\n`);
     return shell;

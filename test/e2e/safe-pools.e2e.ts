@@ -97,6 +97,6 @@ test("with probing turned off, only assigned addresses are probed", async () => 
   } finally {
     await capture.stop();
   }
-  const probed = capture.views.flatMap(({ arp }) => arp?.targetIp.match(/^10\.99\.0\.14\d$/)?.[0] ?? []);
+  const probed = capture.decoded.flatMap(({ arp }) => arp?.targetIp.match(/^10\.99\.0\.14\d$/)?.[0] ?? []);
   expect([...new Set(probed)]).toEqual(["10.99.0.140"]);
 }, 180_000);

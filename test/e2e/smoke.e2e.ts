@@ -109,12 +109,12 @@ describe("smoke test", () => {
     const address = await tenant.address("announced");
     const { mac } = lab.node(await berth.holder(address));
     const announcements = () =>
-      capture.views.filter(({ arp }) => arp?.senderIp === address && arp.targetIp === address);
+      capture.decoded.filter(({ arp }) => arp?.senderIp === address && arp.targetIp === address);
     await lab.waitUntil("ten announcements", () => announcements().length >= 10);
     await sleep(2_500);
     await capture.stop();
     const sent = announcements();
-    const probes = capture.views.filter(({ arp }) => arp?.senderIp === "0.0.0.0" && arp.targetIp === address);
+    const probes = capture.decoded.filter(({ arp }) => arp?.senderIp === "0.0.0.0" && arp.targetIp === address);
     expect(probes.filter(({ timeMs }) => timeMs < (sent[0]?.timeMs ?? 0)).length).toBeGreaterThanOrEqual(3);
     expect(sent.map(({ arp }) => arp?.operation)).toEqual(Array(5).fill(["request", "reply"]).flat());
     expect(sent.every(({ source, arp }) => source === mac && arp?.senderMac === mac)).toBe(true);

@@ -13,9 +13,11 @@ export async function servingNode(vip: string): Promise<string> {
 }
 
 /** The MACs that reply to a broadcast ARP request or multicast neighbour solicitation, sorted. */
-export async function answeringMacs(vip: string, segment = segmentOf(vip)): Promise<readonly string[]> {
-  const ask = vip.includes(":") ? ["ndisc6", "-m", "-r", "1", vip, segment] : ["arping", "-c", "2", "-I", segment, vip];
-  const { stdout } = await run(onClient(ask));
+export async function replyingMacs(vip: string, segment = segmentOf(vip)): Promise<readonly string[]> {
+  const probe = vip.includes(":")
+    ? ["ndisc6", "-m", "-r", "1", vip, segment]
+    : ["arping", "-c", "2", "-I", segment, vip];
+  const { stdout } = await run(onClient(probe));
   return [...new Set(stdout.toLowerCase().match(/\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b/g))].sort();
 }
 

@@ -16,7 +16,7 @@ import { inNamespace, runOrThrow, waitFor } from "../lab/host/run.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
 import { outsideLink } from "../lab/plan.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
-import { prepareToolchain } from "../lab/toolchain/toolchain.ts";
+import { prepareToolchain, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { removeNamespaces } from "../speaker/network/namespaces.ts";
 import {
   apiAddressOf,
@@ -59,13 +59,13 @@ export class GuestCluster {
   async start(): Promise<void> {
     if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root to create network namespaces");
     if (!existsSync(nativeRootFs)) throw new BerthError("not-found", `${nativeRootFs} is missing: run make image`);
-    const say = (line: string) => process.stderr.write(`guest: ${line}\n`);
-    await ensurePackages(say);
+    const log = progressLogger("guest");
+    await ensurePackages(log);
     const packages = await guestPackages();
-    this.#kubernetes = (await prepareToolchain(say)).cluster;
+    this.#kubernetes = (await prepareToolchain(log)).cluster;
     rmSync(logDir, { recursive: true, force: true });
     mkdirSync(logDir, { recursive: true });
-    say(`starting; logs are in ${logDir}`);
+    log(`starting; logs are in ${logDir}`);
 
     removeNamespaces();
     await createHostNetwork();
@@ -131,11 +131,11 @@ export class GuestCluster {
   }
 
   async #startControlPlane(): Promise<void> {
-    const places = { pkiDir: join(this.#directory, "pki"), dataDir: this.#directory, kubeconfigPath: this.#kubeconfig };
-    await createCredentials(plan, places);
+    const paths = { pkiDir: join(this.#directory, "pki"), dataDir: this.#directory, kubeconfigPath: this.#kubeconfig };
+    await createCredentials(plan, paths);
     const kubeconfig = readFileSync(this.#kubeconfig, "utf8");
     writeFileSync(this.#kubeconfig, kubeconfig.replace(outsideLink.controlPlane, plan.controlPlane.ipv4));
-    for (const { name, argv } of controlPlanePrograms(plan, this.#kubernetes, places).first)
+    for (const { name, argv } of controlPlanePrograms(plan, this.#kubernetes, paths).first)
       await this.#startDaemon("core", name, argv);
     await waitFor("the API server", () => this.kubectl(["get", "--raw", "/readyz"]), STARTUP);
     await this.kubectl(["create", "-f", join(root, "crds")]);

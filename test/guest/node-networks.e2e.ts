@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
 import { ROUND_MS, ROUNDS } from "../../speaker/layer2/outgoing/announcer.ts";
 import { waitFor } from "../lab/host/run.ts";
-import { answeringMacs, captureAnnouncements, pingGuest, servingNode } from "./client.ts";
+import { captureAnnouncements, pingGuest, replyingMacs, servingNode } from "./client.ts";
 import { GuestCluster } from "./cluster.ts";
 import {
   addAddressesScript,
@@ -52,9 +52,9 @@ async function expectServedBy(nodes: readonly Host[], vips: readonly string[], t
   for (const vip of vips) await eventually(async () => expect(nodes).toContain(await servingNode(vip)), timeoutMs);
 }
 
-async function expectAnsweredBy(nodes: readonly Host[], vips: readonly string[]): Promise<void> {
+async function expectRepliesFrom(nodes: readonly Host[], vips: readonly string[]): Promise<void> {
   const expected = vips.map(() => nodes.map(macOf));
-  await eventually(async () => expect(await Promise.all(vips.map((vip) => answeringMacs(vip)))).toEqual(expected));
+  await eventually(async () => expect(await Promise.all(vips.map((vip) => replyingMacs(vip)))).toEqual(expected));
 }
 
 async function patchPools(l2: object, pools: readonly Segment[] = SEGMENTS): Promise<void> {
@@ -99,10 +99,10 @@ describe("a VLAN with a node address", () => {
   test("each address is announced on its own segment only", async () => {
     await pinTo("n1");
     await expectServedBy(["n1"], VIPS);
-    await expectAnsweredBy(["n1"], VIPS);
+    await expectRepliesFrom(["n1"], VIPS);
     // ndisc6 would mistake an unsolicited NA on any interface for a reply.
     await announcementsOver();
-    const acrossSegments = VIPS.map((vip) => answeringMacs(vip, VLAN_VIPS.includes(vip) ? "lan" : "vlan7"));
+    const acrossSegments = VIPS.map((vip) => replyingMacs(vip, VLAN_VIPS.includes(vip) ? "lan" : "vlan7"));
     expect(await Promise.all(acrossSegments)).toEqual(VIPS.map(() => []));
   });
 
@@ -162,7 +162,7 @@ describe("a VLAN without a node address", () => {
     await removeVlanFromPort();
     await sleep(15_000);
     expect(await holders(VLAN_VIPS)).toEqual(before);
-    await expectAnsweredBy(["n3"], VLAN_VIPS);
+    await expectRepliesFrom(["n3"], VLAN_VIPS);
   });
 
   test("without link-local addresses, both families leave a cut-off holder", async () => {
@@ -171,8 +171,7 @@ describe("a VLAN without a node address", () => {
     await moveTo("n1");
     await removeVlanFromPort();
     const standbys = NATIVE_NODES.map((node) => [macOf(node)]);
-    for (const vip of VLAN_VIPS)
-      await eventually(async () => expect(standbys).toContainEqual(await answeringMacs(vip)));
+    for (const vip of VLAN_VIPS) await eventually(async () => expect(standbys).toContainEqual(await replyingMacs(vip)));
   });
 });
 
@@ -230,7 +229,7 @@ describe("a bond with a VLAN on top", () => {
       await setPort(port, "down");
       await announcementsOver();
       await eventually(async () => {
-        expect(capture.views.filter(({ arp }) => arp?.operation === "request").length).toBeGreaterThan(0);
+        expect(capture.decoded.filter(({ arp }) => arp?.operation === "request").length).toBeGreaterThan(0);
         // The client is idle, so it has not refreshed the entry itself.
         expect(await cluster.shell("client", `ip neighbour show ${vip}`)).toContain(macOf("n1"));
       });
@@ -248,12 +247,12 @@ test("kube-proxy in IPVS mode is reported without strictARP, and serves traffic 
   await cluster.startIpvsProxy({ strictArp: false });
   await expectReason(VLAN_VIP4, "Conflict", "AnsweredByKernel", proxyStartMs);
   expect((await condition(VLAN_VIP4, "Conflict"))?.message).toContain("strictARP");
-  await expectAnsweredBy(["n1", "n2"], [VLAN_VIP4]);
+  await expectRepliesFrom(["n1", "n2"], [VLAN_VIP4]);
 
   await cluster.startIpvsProxy({ strictArp: true });
   await expectReason(VLAN_VIP4, "Conflict", "NoConflict", proxyStartMs);
-  await expectAnsweredBy(["n2"], VIPS);
+  await expectRepliesFrom(["n2"], VIPS);
   await pinTo("n1");
   await expectServedBy(["n1"], VIPS, proxyStartMs);
-  await expectAnsweredBy(["n1"], VIPS);
+  await expectRepliesFrom(["n1"], VIPS);
 });

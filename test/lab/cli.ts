@@ -13,11 +13,11 @@ function integer(text: string): number {
 }
 
 function describe(lab: Lab): string {
-  const stations = [lab.controlPlane, ...lab.nodes, ...lab.clients].map(
+  const hosts = [lab.controlPlane, ...lab.nodes, ...lab.clients].map(
     ({ name, kind, ipv4, ipv6, mac }) =>
       `  ${name.padEnd(4)} ${kind.padEnd(14)} ${ipv4.padEnd(12)} ${ipv6.padEnd(10)} ${mac}`,
   );
-  return `${stations.join("\n")}
+  return `${hosts.join("\n")}
 ${lab.kubernetesDescription}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
 Commands to try:
   ${lab.kubectlPath} get nodes -o wide        (or KUBECONFIG=${lab.kubeconfigPath})
@@ -56,10 +56,10 @@ async function up(flags: UpFlags): Promise<void> {
 
 function statusText(): string {
   const state = readState();
-  const standing = ownershipOf(state);
-  if (standing === "none") return "No lab is running.";
-  if (standing === "left-over") return "A lab was interrupted. The next start, or `make lab-down`, cleans it up.";
-  const whose = standing === "kept" ? "kept until `make lab-down`" : `owned by process ${state?.owner?.pid}`;
+  const ownership = ownershipOf(state);
+  if (ownership === "none") return "No lab is running.";
+  if (ownership === "left-over") return "A lab was interrupted. The next start, or `make lab-down`, cleans it up.";
+  const whose = ownership === "kept" ? "kept until `make lab-down`" : `owned by process ${state?.owner?.pid}`;
   if (state?.phase !== "up") return `A lab is starting (${whose}).`;
   const dead = deadPrograms();
   const note = dead.length === 0 ? "" : ` These programs are NOT running: ${dead.join(", ")}.`;
@@ -92,9 +92,7 @@ program
   .command("exec <host> <command...>")
   .description("run a command in the network namespace of n1…, c1…, cp or switch")
   .passThroughOptions()
-  .action((station: string, command: string[]) =>
-    inherit(inNamespace(attach().namespaceOf(station), commandOf(command))),
-  );
+  .action((host: string, command: string[]) => inherit(inNamespace(attach().namespaceOf(host), commandOf(command))));
 program
   .command("pull <host>")
   .description("disconnect a host from the switch")

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { apiGet } from "./cluster/api-probe.ts";
 import {
@@ -61,15 +62,15 @@ export interface ConnectOptions {
    * "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow.
    */
   readonly mode?: "http" | "tcp" | "stream" | "udp";
-  /** Default 10. */
+  /** The time between attempts. Defaults to 10. */
   readonly everyMs?: number;
-  /** Default 1000. */
+  /** The time limit of each attempt. Defaults to 1,000. */
   readonly timeoutMs?: number;
 }
 
 /**
- * A running lab: a Kubernetes cluster in network namespaces. Methods that take a host name accept n1…, c1…, "cp" (the
- * control plane), "switch" or "remote" (the client in network/remote-segment.ts).
+ * A running lab. Methods that take a host name accept n1…, c1…, "cp" (the control plane), "switch" or "remote" (the
+ * client in network/remote-segment.ts).
  */
 export class Lab {
   readonly #state: LabState;
@@ -106,7 +107,7 @@ export class Lab {
 
   /** Throws BerthError "not-found" for an unknown name. */
   host(name: string): LabHost {
-    const found = hostsOf(this.#state.plan).find((station) => station.name === name);
+    const found = hostsOf(this.#state.plan).find((host) => host.name === name);
     if (found === undefined) throw new BerthError("not-found", `the lab has no host named ${name}`);
     return found;
   }
@@ -243,7 +244,7 @@ export class Lab {
   /** Removes all of the switch's drop rules and plugs in every cable. */
   async heal(): Promise<void> {
     await this.#change({ kind: "clear" });
-    await Promise.all(hostsOf(this.#state.plan).map((station) => setCable(station, true)));
+    await Promise.all(hostsOf(this.#state.plan).map((host) => setCable(host, true)));
   }
   /**
    * Drops a percentage of all frames, or of those that match, on a host's link in each direction. 0 removes the rule.
@@ -291,7 +292,7 @@ export class Lab {
   }
   async restartApiServer(options: { readonly downMs?: number; readonly signal?: NodeJS.Signals } = {}): Promise<void> {
     await this.stopApiServer(options.signal);
-    await new Promise((resolve) => setTimeout(resolve, options.downMs ?? 0));
+    await sleep(options.downMs ?? 0);
     await this.startApiServer();
   }
 
@@ -301,9 +302,9 @@ export class Lab {
    */
   async capture(where: string, filter = ""): Promise<Capture> {
     const port = /^port:(.*)$/.exec(where)?.[1];
-    const [station = "", own = station === "switch" ? bridgeName : "eth0"] = where.split("%");
+    const [host = "", own = host === "switch" ? bridgeName : "eth0"] = where.split("%");
     const device = port === undefined ? own : this.host(port).port;
-    const namespace = port === undefined ? this.namespaceOf(station) : switchNamespace;
+    const namespace = port === undefined ? this.namespaceOf(host) : switchNamespace;
     // Limit the snapshot length. Otherwise each frame takes the buffer space of a segmentation-offloaded one, only 32
     // fit (measured), and a burst of announcements is lost.
     const options = "-n -U --immediate-mode -s 2048 -B 16384 -w -".split(" ");
@@ -340,10 +341,10 @@ export interface StartLabOptions extends Partial<LabOptions> {
   /**
    * Receives a progress line for every step. By default they go to standard error, with the seconds since the start.
    */
-  readonly say?: LogProgress;
+  readonly log?: LogProgress;
 }
 
-function sayWithSeconds(): LogProgress {
+function logWithSeconds(): LogProgress {
   const startedAt = performance.now();
   return (line) =>
     process.stderr.write(`lab ${((performance.now() - startedAt) / 1000).toFixed(1).padStart(5)} s  ${line}\n`);
@@ -351,14 +352,14 @@ function sayWithSeconds(): LogProgress {
 
 /** Starts the machine's one lab and returns when all nodes are Ready. BerthError "conflict" when one is up already. */
 export async function startLab(options: StartLabOptions = {}): Promise<Lab> {
-  return new Lab(await startState({ ...defaultOptions, keep: false, say: sayWithSeconds(), ...options }));
+  return new Lab(await startState({ ...defaultOptions, keep: false, log: logWithSeconds(), ...options }));
 }
 
 /** Connects to the running lab; BerthError "not-found" when none is up. */
 export function attach(): Lab {
   const state = readState();
-  const standing = ownershipOf(state);
-  if (state === undefined || state.phase !== "up" || standing === "none" || standing === "left-over") {
+  const ownership = ownershipOf(state);
+  if (state === undefined || state.phase !== "up" || ownership === "none" || ownership === "left-over") {
     throw new BerthError("not-found", "no lab is running; start one with `make lab-up`");
   }
   return new Lab(state);

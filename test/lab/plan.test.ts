@@ -9,10 +9,10 @@ describe("the plan of a lab", () => {
   const plan = planLab(defaultOptions);
 
   test("gives every host its own name, address and MAC", () => {
-    const stations = hostsOf(plan);
-    expect(stations.map(({ name }) => name)).toEqual(["cp", "n1", "n2", "n3", "c1", "c2"]);
+    const hosts = hostsOf(plan);
+    expect(hosts.map(({ name }) => name)).toEqual(["cp", "n1", "n2", "n3", "c1", "c2"]);
     for (const key of ["namespace", "port", "ipv4", "ipv6", "mac"] as const) {
-      expect(new Set(stations.map((station) => station[key])).size).toBe(stations.length);
+      expect(new Set(hosts.map((host) => host[key])).size).toBe(hosts.length);
     }
     expect(plan.nodes[2]).toEqual({
       kind: "node",
@@ -30,12 +30,12 @@ describe("the plan of a lab", () => {
   });
 
   test("gives every host different names and subnets on the second segment", () => {
-    const stations = hostsOf(plan);
+    const hosts = hostsOf(plan);
     for (const key of ["port", "ipv4", "ipv6", "mac"] as const) {
-      const all = stations.flatMap((station) => [station[key], secondInterfaceOf(station)[key]]);
-      expect(new Set(all).size).toBe(2 * stations.length);
+      const all = hosts.flatMap((host) => [host[key], secondInterfaceOf(host)[key]]);
+      expect(new Set(all).size).toBe(2 * hosts.length);
     }
-    expect(stations.map(secondInterfaceOf).at(-1)).toEqual({
+    expect(hosts.map(secondInterfaceOf).at(-1)).toEqual({
       port: "w-c2",
       ipv4: "10.98.0.102",
       ipv6: "fd98::102",

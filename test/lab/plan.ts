@@ -73,16 +73,16 @@ export const serviceCidrs = { ipv4: "10.96.0.0/16", ipv6: "fd96::/108" };
 export const podCidrs = { ipv4: "10.245.0.0/16", ipv6: "fd45::/32" };
 export const kubernetesServiceIps = ["10.96.0.1", "fd96::1"] as const;
 
-function station(kind: LabHost["kind"], name: string, host: number): LabHost {
+function planHost(kind: LabHost["kind"], name: string, number: number): LabHost {
   return {
     kind,
     name,
     namespace: prefix + name,
     port: `v-${name}`,
-    ipv4: `10.99.0.${host}`,
+    ipv4: `10.99.0.${number}`,
     // The same digits as in IPv4, so that the host is easy to recognise in a capture.
-    ipv6: `fd99::${host}`,
-    mac: `02:be:00:00:${String(Math.floor(host / 100)).padStart(2, "0")}:${String(host % 100).padStart(2, "0")}`,
+    ipv6: `fd99::${number}`,
+    mac: `02:be:00:00:${String(Math.floor(number / 100)).padStart(2, "0")}:${String(number % 100).padStart(2, "0")}`,
   };
 }
 
@@ -97,7 +97,7 @@ function count(what: string, wanted: number): number {
 export function planLab(options: LabOptions): LabPlan {
   const numbers = (upTo: number): number[] => Array.from({ length: upTo }, (_, index) => index + 1);
   const node = (number: number): LabNode => ({
-    ...station("node", `n${number}`, 10 + number),
+    ...planHost("node", `n${number}`, 10 + number),
     kind: "node",
     podCidr4: `10.245.${number}.0/24`,
     podCidr6: `fd45:0:0:${number}::/64`,
@@ -105,9 +105,9 @@ export function planLab(options: LabOptions): LabPlan {
   });
   return {
     options,
-    controlPlane: station("control-plane", "cp", 1),
+    controlPlane: planHost("control-plane", "cp", 1),
     nodes: numbers(count("nodes", options.nodes)).map(node),
-    clients: numbers(count("clients", options.clients)).map((number) => station("client", `c${number}`, 100 + number)),
+    clients: numbers(count("clients", options.clients)).map((number) => planHost("client", `c${number}`, 100 + number)),
   };
 }
 

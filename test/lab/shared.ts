@@ -12,12 +12,12 @@ export interface SharedLab {
 /** Whether we may use the running lab: it is kept and BERTH_LAB=keep is set, or this test run started it. */
 function usable(environment: NodeJS.ProcessEnv): boolean {
   const state = readState();
-  const standing = ownershipOf(state);
+  const ownership = ownershipOf(state);
   if (state?.phase !== "up") return false;
-  if (standing === "kept") return environment["BERTH_LAB"] === "keep";
+  if (ownership === "kept") return environment["BERTH_LAB"] === "keep";
   const owner = state.owner?.pid;
   return (
-    standing === "owned" && (owner === process.pid || (owner === process.ppid && identify(process.ppid) !== undefined))
+    ownership === "owned" && (owner === process.pid || (owner === process.ppid && identify(process.ppid) !== undefined))
   );
 }
 

@@ -14,7 +14,7 @@ import {
 import { enableControllers } from "./host/cgroup-controllers.ts";
 import { type CgroupLayout, chooseCgroups, labGroup, programsGroup } from "./host/cgroups.ts";
 import { cleanUp } from "./host/cleanup.ts";
-import { inNodeMounts, mountsHolder, mountsReady } from "./host/mounts.ts";
+import { inNodeMounts, mountsKeeper, mountsReady } from "./host/mounts.ts";
 import { identify } from "./host/processes.ts";
 import {
   logPath,
@@ -86,8 +86,10 @@ async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: st
   writeFileSync(config, containerdConfig(node, cniPluginsDir));
   writeFileSync(join(paths.cniDir, "10-lab.conflist"), podNetwork(node));
   writeFileSync(join(paths.dir, "kubelet.json"), kubeletConfig(state.plan, node));
-  startProgram(mountsHolder(node), state.cgroups.recordRoot);
-  await waitAlive(`the mount namespace of ${node.name}`, async () => (mountsReady(node.name) ? true : undefined));
+  startProgram(mountsKeeper(node), state.cgroups.recordRoot);
+  await waitWhileProgramsRun(`the mount namespace of ${node.name}`, async () =>
+    mountsReady(node.name) ? true : undefined,
+  );
   const argv = inNodeMounts(node.name, ["containerd", "--config", config]);
   startProgram({ name: `containerd-${node.name}`, namespace: node.namespace, argv }, state.cgroups.recordRoot);
   await waitForContainerd(node);
@@ -136,7 +138,11 @@ export function deadPrograms(): string[] {
 }
 
 /** Like `waitFor`, but throws BerthError "os" with the end of the log as soon as a program has died. */
-async function waitAlive<T>(what: string, probe: () => Promise<T | undefined>, timeoutMs = 60_000): Promise<T> {
+async function waitWhileProgramsRun<T>(
+  what: string,
+  probe: () => Promise<T | undefined>,
+  timeoutMs = 60_000,
+): Promise<T> {
   const outcome = await waitFor<{ value: T } | { dead: string }>(
     what,
     async () => {
@@ -157,16 +163,16 @@ async function proxyHealthy(node: LabNode): Promise<boolean> {
   return (await run(inNamespace(node.namespace, probe))).code === 0;
 }
 
-async function waitForNodes(state: LabState, say: LogProgress): Promise<void> {
+async function waitForNodes(state: LabState, log: LogProgress): Promise<void> {
   const { nodes } = state.plan;
-  let told: string[] = [];
-  await waitAlive("all nodes to be Ready", async () => {
+  let reported: string[] = [];
+  await waitWhileProgramsRun("all nodes to be Ready", async () => {
     const ready = readyNodes(await apiGet("/api/v1/nodes"));
-    for (const name of ready.filter((name) => !told.includes(name))) say(`node ${name} is Ready`);
-    told = ready;
+    for (const name of ready.filter((name) => !reported.includes(name))) log(`node ${name} is Ready`);
+    reported = ready;
     return ready.length === nodes.length ? true : undefined;
   });
-  await waitAlive("kube-proxy to be healthy on all nodes", async () => {
+  await waitWhileProgramsRun("kube-proxy to be healthy on all nodes", async () => {
     const healthy = await Promise.all(nodes.map(proxyHealthy));
     return healthy.every(Boolean) ? true : undefined;
   });
@@ -191,23 +197,23 @@ async function settleAll(work: readonly Promise<unknown>[]): Promise<void> {
   if (failed !== undefined) throw failed.reason;
 }
 
-async function bringUp(state: LabState, cniPluginsDir: string, say: LogProgress): Promise<void> {
+async function bringUp(state: LabState, cniPluginsDir: string, log: LogProgress): Promise<void> {
   const { plan, cgroups, toolchain } = state;
   const start = (spec: ProgramSpec): unknown => startProgram(spec, cgroups.recordRoot);
   await settleAll([createNetwork(plan), createCredentials(plan)]);
-  say("network and keys created");
+  log("network and keys created");
   const programs = controlPlanePrograms(plan, toolchain.cluster);
   programs.first.forEach(start);
   const containerds = settleAll(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
-  const api = waitAlive("the API server", async () => ((await apiGet("/readyz")) === "ok" ? true : undefined)).then(
-    () => {
-      say("API server ready");
-      programs.second.forEach(start);
-    },
-  );
-  await settleAll([containerds.then(() => say("containerd running on all nodes, images loaded")), api]);
+  const api = waitWhileProgramsRun("the API server", async () =>
+    (await apiGet("/readyz")) === "ok" ? true : undefined,
+  ).then(() => {
+    log("API server ready");
+    programs.second.forEach(start);
+  });
+  await settleAll([containerds.then(() => log("containerd running on all nodes, images loaded")), api]);
   for (const node of plan.nodes) nodePrograms(state, node).forEach(start);
-  await waitForNodes(state, say);
+  await waitForNodes(state, log);
   // The NodeRestriction admission plugin does not let a kubelet set this label.
   const labelled = plan.nodes.filter((node) => node.controlPlane).map((node) => node.name);
   if (labelled.length > 0)
@@ -215,9 +221,9 @@ async function bringUp(state: LabState, cniPluginsDir: string, say: LogProgress)
 }
 
 /** The lab does not load the module itself: that would put the machine's own bridges behind its firewall. */
-function reportBridgeNetfilter(say: LogProgress): void {
+function reportBridgeNetfilter(log: LogProgress): void {
   if (existsSync("/proc/sys/net/bridge")) return;
-  say(
+  log(
     "br_netfilter is not loaded, so a pod cannot reach a pod on the same node through a Service. " +
       "The demo works without it. To load it: sudo modprobe br_netfilter",
   );
@@ -226,21 +232,21 @@ function reportBridgeNetfilter(say: LogProgress): void {
 export interface StartOptions extends LabOptions {
   /** Keep the lab after this process exits. Otherwise it is stopped soon afterwards. */
   readonly keep: boolean;
-  readonly say: LogProgress;
+  readonly log: LogProgress;
 }
 
 /** Starts the machine's lab, after cleaning up an interrupted one. Throws BerthError "conflict" if one is running. */
 export function startState(options: StartOptions): Promise<LabState> {
-  const { keep, say, ...labOptions } = options;
+  const { keep, log, ...labOptions } = options;
   const plan = planLab(labOptions);
   if (process.getuid?.() !== 0)
     throw new BerthError("os", "the lab needs root: it creates network namespaces and mounts");
   return withLock(async () => {
     refuseWhenUp(readState());
-    reportBridgeNetfilter(say);
-    await ensurePackages(say);
-    const cniPluginsDir = await cniPlugins(say);
-    const toolchain = await prepareToolchain(say, plan.options.kubernetes);
+    reportBridgeNetfilter(log);
+    await ensurePackages(log);
+    const cniPluginsDir = await cniPlugins(log);
+    const toolchain = await prepareToolchain(log, plan.options.kubernetes);
     await cleanUp();
     const owner = identify(process.pid);
     if (owner === undefined) throw new BerthError("os", "/proc is not mounted");
@@ -252,9 +258,9 @@ export function startState(options: StartOptions): Promise<LabState> {
       startWatchdog(owner);
       createGroups(starting);
       writeKubectl(toolchain);
-      await bringUp(starting, cniPluginsDir, say);
+      await bringUp(starting, cniPluginsDir, log);
     } catch (thrown) {
-      say(`the lab failed to start; the logs of all its programs are in ${logDir}`);
+      log(`the lab failed to start; the logs of all its programs are in ${logDir}`);
       await cleanUp();
       throw thrown;
     }

@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { CgroupLayout } from "./host/cgroups.ts";
 import { isAlive, type ProcessId } from "./host/processes.ts";
@@ -55,13 +56,7 @@ function thisMachine(): Machine {
  * Determines who owns the lab. A left-over lab (its owner died, it was partly stopped, or the machine rebooted) may be
  * replaced.
  */
-export function ownershipOf(
-  state: LabState | undefined,
-  machine: { readonly bootId: string; readonly alive: (owner: ProcessId) => boolean } = {
-    bootId: bootId(),
-    alive: isAlive,
-  },
-): Ownership {
+export function ownershipOf(state: LabState | undefined, machine = thisMachine()): Ownership {
   if (state === undefined) return "none";
   if (state.bootId !== machine.bootId || state.phase === "ending") return "left-over";
   if (state.owner === undefined) return state.phase === "up" ? "kept" : "left-over";
@@ -85,7 +80,7 @@ function tryLock(): Promise<Server | undefined> {
 export async function withLock<T>(work: () => Promise<T>): Promise<T> {
   let server = await tryLock();
   for (let attempt = 0; server === undefined && attempt < 30; attempt++) {
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
     server = await tryLock();
   }
   if (server === undefined) {
@@ -100,14 +95,14 @@ export async function withLock<T>(work: () => Promise<T>): Promise<T> {
 
 /** Throws BerthError "conflict", with instructions for stopping the lab, if one is in use. */
 export function refuseWhenUp(state: LabState | undefined, machine: Machine = thisMachine()): void {
-  const standing = ownershipOf(state, machine);
-  if (standing === "kept") {
+  const ownership = ownershipOf(state, machine);
+  if (ownership === "kept") {
     throw new BerthError(
       "conflict",
       "a lab is already running; stop it with `make lab-down`, or use it with BERTH_LAB=keep",
     );
   }
-  if (standing === "owned") {
+  if (ownership === "owned") {
     throw new BerthError(
       "conflict",
       `a lab is already running, owned by process ${state?.owner?.pid}; it stops soon after that process exits, or with \`make lab-down\``,

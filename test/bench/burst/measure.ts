@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { searchPath } from "../../lab/host/run.ts";
-import { prepareToolchain } from "../../lab/toolchain/toolchain.ts";
+import { prepareToolchain, progressLogger } from "../../lab/toolchain/toolchain.ts";
 import { killedWithParent } from "./api-server.ts";
 
 /** Measures the requested figures and prints a line for each. */
@@ -13,7 +13,7 @@ export function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
 /** Runs a program in a new network namespace. Its first argument is the lab's Kubernetes binary. */
 export async function runInNamespace(program: URL, programArgs: readonly string[]): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("this benchmark needs root to create a network namespace");
-  const { cluster } = await prepareToolchain((line) => console.error(`bench: ${line}`));
+  const { cluster } = await prepareToolchain(progressLogger("bench"));
   const inside = fileURLToPath(program);
   // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The
   // benchmark gets a higher priority than most other work on the machine, without starving it. With autogroups

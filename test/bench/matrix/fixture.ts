@@ -6,6 +6,8 @@
  * The clients keep the kernel's default neighbour settings, so their traffic confirms their cached entries, and an
  * unresponsive speaker on a live node does not affect them.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, isPodReady, MARK_PODS, type PodObject, target } from "../../e2e/berth.ts";
 import { backend, LINGER_S, namespace, pool, service } from "../../e2e/manifests.ts";
 import { type ConnectClient, failuresOf } from "../../lab/network/spawned.ts";
@@ -143,7 +145,7 @@ export class MatrixFixture {
     await berth.refreshSpeaker(VICTIM);
     // After a fault the victim's speaker lists everything again. If it became the holder before that, it would not
     // announce in time, and the other nodes would not take over from it quickly for the next 30 s.
-    await new Promise((resolve) => setTimeout(resolve, 3_000));
+    await sleep(3_000);
     for (let attempt = 1; ; attempt += 1) {
       await berth.apply(this.#pool(VICTIM));
       await Promise.all(this.addresses.map((address) => berth.holder(address, (node) => node === VICTIM, 90_000)));
@@ -151,7 +153,7 @@ export class MatrixFixture {
       // The other nodes must have seen that they are eligible, and their detectors must have had a reply from the
       // victim for each address. A node that was seen announcing is also trusted for five seconds, which would delay a
       // planned move until after a new speaker had started on the node.
-      await new Promise((resolve) => setTimeout(resolve, 6_500));
+      await sleep(6_500);
       const now = await this.holders();
       if (now.every((node) => node === VICTIM)) return;
       // A victim that has just returned may become the holder before it is ready, and then loses the address again.

@@ -32,5 +32,5 @@ export async function captureClaimsDuring<T>(
   const asking = addresses.map((address) => startResolving(lab, address));
   const end = (): Promise<unknown> => Promise.all([...asking, ...captures].map((process) => process.stop()));
   const result = await fault().finally(end);
-  return [claimsOf(captures.flatMap(({ views }) => views)), result];
+  return [claimsOf(captures.flatMap(({ decoded }) => decoded)), result];
 }

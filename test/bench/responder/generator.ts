@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { runOrThrow } from "../../lab/host/run.ts";
-import { goProgram } from "../../lab/toolchain/toolchain.ts";
+import { goProgram, progressLogger } from "../../lab/toolchain/toolchain.ts";
 import { FIRST } from "./cluster.ts";
 import { inGeneratorNamespace, KERNEL_ADDRESS, NODE_MAC, SOURCE_ADDRESSES } from "./fixture.ts";
 import type { RequestKind } from "./plan.ts";
@@ -36,7 +36,7 @@ export class Generator {
 
   static async build(): Promise<Generator> {
     const directory = fileURLToPath(new URL("../generator", import.meta.url));
-    return new Generator(await goProgram(directory, "generator", (line) => console.error(`bench: ${line}`)));
+    return new Generator(await goProgram(directory, "generator", progressLogger("bench")));
   }
 
   async ask({ asked, addresses, inFlight, forMs }: GeneratorOptions): Promise<GeneratorReport> {

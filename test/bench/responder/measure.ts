@@ -2,6 +2,8 @@
  * Measures the responder: starts a speaker for each number of addresses, sends it rounds of requests, and measures its
  * CPU and memory use.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../lab/host/run.ts";
 import { cpuSeconds } from "../cpu-time.ts";
 import { formatFigure, type Measurement, medianOf, percentile, runs, tenths } from "../figures.ts";
@@ -96,7 +98,7 @@ class Session {
       this.#speaker.pid > 0 && (await sweep("arp")) && (await sweep("nd")) ? true : undefined;
     await waitFor(`a reply for each of ${this.#addresses} addresses`, answered, { timeoutMs: 120_000, everyMs: 500 });
     const idle = async (): Promise<true | undefined> => {
-      const { cpuS } = await this.#timed(() => new Promise((resolve) => setTimeout(resolve, 1_000)));
+      const { cpuS } = await this.#timed(() => sleep(1_000));
       return cpuS < 0.1 ? true : undefined;
     };
     await waitFor("the speaker to become idle", idle, { timeoutMs: 120_000 });

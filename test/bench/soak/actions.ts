@@ -2,6 +2,8 @@
  * The actions of each soak test cycle, which run in random order. Each works with whatever state the Services and the
  * cluster are in.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { LEADER_LEASE } from "../../../controller/leader/leader-loop.ts";
 import { isSamePod } from "../../../lib/model/speaker-lease.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
@@ -77,7 +79,7 @@ async function pullCable({ berth, random }: Cycle): Promise<void> {
   const { lab } = berth;
   const node = lab.nodes[Math.floor(random() * lab.nodes.length)]?.name ?? VICTIM;
   await lab.pullCable(node);
-  await new Promise((resolve) => setTimeout(resolve, CABLE_MS));
+  await sleep(CABLE_MS);
   await lab.plugCable(node);
 }
 

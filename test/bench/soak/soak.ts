@@ -8,6 +8,8 @@
  * idle periods. A cycle takes 90 s, so a run of a few minutes shows that the test works, but detects little more than
  * file descriptor leaks.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
@@ -55,7 +57,7 @@ async function runIdlePeriod(berth: Berth, addresses: readonly string[]) {
     await berth.waitUntilReachable("c1", target(address));
   }
   const clients = addresses.map((address) => lab.connect("c1", target(address)));
-  await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
+  await sleep(IDLE_MS);
   const summaries = await Promise.all(clients.map((client) => client.finish()));
   const failed = summaries.reduce((sum, summary) => sum + summary.failed, 0);
   const cut = summaries.reduce((sum, summary) => sum + failuresOf(summary).cut, 0);

@@ -21,7 +21,7 @@ export async function measureFirstReply(fixture: VersusFixture): Promise<Figures
     const known = new Set([existing, ...lab.nodes.map(({ ipv4 }) => ipv4)]);
     const capture = await lab.capture("c1", "arp");
     const newClaim = () =>
-      claimsOf(capture.views).find(({ address, form }) => form !== "answer" && !known.has(address));
+      claimsOf(capture.decoded).find(({ address, form }) => form !== "answer" && !known.has(address));
     for (const name of names) {
       await sleep(BETWEEN_SERVICES_MS);
       const startMs = Date.now();

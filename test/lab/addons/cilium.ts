@@ -5,19 +5,19 @@
  */
 import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { pauseImage } from "../cluster/node-config.ts";
 import { labGroup } from "../host/cgroups.ts";
 import { inNodeMounts } from "../host/mounts.ts";
 import { logPath, programNames, removeProgram } from "../host/programs.ts";
-import { inNamespace, runOrThrow, searchPath, shellQuote, waitFor, writeScript } from "../host/run.ts";
+import { inNamespace, runOrThrow, searchPath, shellQuote } from "../host/run.ts";
 import type { Lab } from "../lab.ts";
 import { dataDir, nodePaths, sourceDir } from "../paths.ts";
 import type { LabNode } from "../plan.ts";
 import { readState } from "../state.ts";
-import { cniPlugins, libraryPath, unpackedPackages } from "../toolchain/packages.ts";
-import { backendImage, goDependency, goProgram } from "../toolchain/toolchain.ts";
+import { cniPlugins, unpackedPackages, writeLauncher } from "../toolchain/packages.ts";
+import { backendImage, goDependency, goProgram, progressLogger } from "../toolchain/toolchain.ts";
 import { prepareHelm } from "./helm.ts";
 import { handOverPodRoutes } from "./pod-routes.ts";
 
@@ -37,7 +37,7 @@ const CHART_VALUES = [
 const START_TIMEOUT_MS = 600_000;
 const PROBE_NODE_PORT = 30_999;
 
-const say = (line: string) => process.stderr.write(`cilium: ${line}\n`);
+const log = progressLogger("cilium");
 
 export interface Cilium {
   readonly agent: string;
@@ -51,7 +51,7 @@ export interface Cilium {
 
 /** Builds Cilium unless it is cached, which takes about twenty minutes. */
 export async function prepareCilium(): Promise<Cilium> {
-  const build = (name: string, path: string) => goProgram(moduleDir, name, say, `${MODULE}/${path}`, BUILD_FLAGS);
+  const build = (name: string, path: string) => goProgram(moduleDir, name, log, `${MODULE}/${path}`, BUILD_FLAGS);
   return {
     source: (await goDependency(moduleDir, MODULE)).path,
     tools: await unpackedPackages("cilium-tools", ["clang-19", "ipset"]),
@@ -107,20 +107,11 @@ export async function untilForwarding(lab: Lab): Promise<void> {
     `${JSON.stringify({ apiVersion: "v1", kind: "Service", metadata: { name, namespace: NAMESPACE }, spec })}\n`,
   );
   await lab.apply(daemonSet(name, { image: backendImage }));
+  const curl = ["curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "1"];
   for (const node of lab.nodes) {
-    const request = [
-      "curl",
-      "--silent",
-      "--fail",
-      "--noproxy",
-      "*",
-      "--max-time",
-      "1",
-      `${node.ipv4}:${PROBE_NODE_PORT}`,
-    ];
-    const isForwarding = async () => (await lab.exec("c1", request)).code === 0 || undefined;
+    const isForwarding = async () => (await lab.exec("c1", [...curl, `${node.ipv4}:${PROBE_NODE_PORT}`])).code === 0;
     const what = `Cilium to forward on ${node.name} (see ${logPath(`cilium-${node.name}`)})`;
-    await waitFor(what, isForwarding, { timeoutMs: START_TIMEOUT_MS, everyMs: 2_000 });
+    await lab.waitUntil(what, isForwarding, { timeoutMs: START_TIMEOUT_MS, everyMs: 2_000 });
   }
   await runOrThrow([lab.kubectlPath, "--namespace", NAMESPACE, "delete", "daemonset,service", name]);
 }
@@ -149,11 +140,8 @@ async function configure(lab: Lab, tools: string): Promise<void> {
   const { data } = await lab.get<{ data: object }>(`/api/v1/namespaces/${NAMESPACE}/configmaps/cilium-config`);
   await mkdir(configDir, { recursive: true });
   for (const [key, value] of Object.entries(data)) await writeFile(join(configDir, key), String(value));
-  for (const [name, path] of Object.entries({ clang: "usr/lib/llvm-19/bin/clang", ipset: "usr/sbin/ipset" })) {
-    const program = join(tools, path);
-    const script = `#!/bin/sh\nLD_LIBRARY_PATH=${shellQuote(libraryPath(tools))} exec ${shellQuote(program)} "$@"\n`;
-    writeScript(join(launchersDir, name), script);
-  }
+  for (const program of ["usr/lib/llvm-19/bin/clang", "usr/sbin/ipset"])
+    writeLauncher(join(launchersDir, basename(program)), tools, join(tools, program));
 }
 
 async function prepareNode(lab: Lab, node: LabNode, { source, cniPlugin }: Cilium): Promise<void> {

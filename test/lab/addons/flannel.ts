@@ -14,7 +14,7 @@ import type { Lab } from "../lab.ts";
 import { cacheDir, dataDir, nodePaths, sourceDir } from "../paths.ts";
 import { type LabNode, podCidrs } from "../plan.ts";
 import { cachedDirectory } from "../toolchain/cache.ts";
-import { goDependency, goProgram } from "../toolchain/toolchain.ts";
+import { goDependency, goProgram, progressLogger } from "../toolchain/toolchain.ts";
 import { handOverPodRoutes } from "./pod-routes.ts";
 
 /** 1500 minus the headers of VXLAN over IPv6. */
@@ -36,7 +36,7 @@ export async function flannelProgram(): Promise<string> {
     const main = join(copy, "main.go");
     await writeFile(main, (await readFile(main, "utf8")).replace(/^.*\/backend\/(tencentvpc|udp)"\n/gm, ""));
   });
-  return goProgram(source, "flanneld", (line) => process.stderr.write(`flannel: ${line}\n`));
+  return goProgram(source, "flanneld", progressLogger("flannel"));
 }
 
 /** Replaces the static routes between the nodes' pod subnets with flannel. Call it before the first pod starts. */

@@ -4,7 +4,7 @@ import { root } from "../../../scripts/image/names.ts";
 import { type Output, run } from "../host/run.ts";
 import { cacheDir } from "../paths.ts";
 import { condaPrograms } from "../toolchain/conda.ts";
-import { helmProgram } from "../toolchain/toolchain.ts";
+import { helmProgram, progressLogger } from "../toolchain/toolchain.ts";
 
 export const chartPath = join(root, "charts/berth");
 
@@ -26,7 +26,7 @@ export async function prepareHelm(
   kubeconfig = "/dev/null",
   { major = 4, execute = run }: HelmOptions = {},
 ): Promise<Helm> {
-  const log = (line: string) => process.stderr.write(`helm: ${line}\n`);
+  const log = progressLogger("helm");
   const program =
     major === 4 ? await helmProgram(log) : join(await condaPrograms(["kubernetes-helm=3.19"], ["helm"], log), "helm");
   const home = join(cacheDir(), "helm-home");

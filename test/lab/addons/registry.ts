@@ -56,11 +56,11 @@ export class Registry {
       writeFileSync(join(folder, "hosts.toml"), `server = "http://${host}"\n[host."http://${host}"]\n`);
     }
     const registry = new Registry(lab, client, unpacked, directory);
-    const answers = async () => {
+    const responds = async () => {
       const { code } = await lab.exec(client, ["curl", "--silent", "--fail", "--max-time", "1", `http://${host}/v2/`]);
       return code === 0 ? true : undefined;
     };
-    await lab.waitFor("the registry to respond", answers);
+    await lab.waitFor("the registry to respond", responds);
     return registry;
   }
 

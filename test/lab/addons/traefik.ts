@@ -1,7 +1,7 @@
 /** Traefik as the Ingress controller of the lab's cluster: its image, its manifest and the Gateway API CRDs. */
 import { join } from "node:path";
 import { sourceDir } from "../paths.ts";
-import { goDependency, traefikArchive } from "../toolchain/toolchain.ts";
+import { goDependency, progressLogger, traefikArchive } from "../toolchain/toolchain.ts";
 
 const directory = join(sourceDir, "go", "traefik");
 
@@ -15,7 +15,7 @@ export interface Traefik {
 
 /** Downloads Traefik once, or else compiles it, which takes many minutes. */
 export async function prepareTraefik(): Promise<Traefik> {
-  const image = await traefikArchive((line) => process.stderr.write(`traefik: ${line}\n`));
+  const image = await traefikArchive(progressLogger("traefik"));
   const gatewayApi = await goDependency(directory, "sigs.k8s.io/gateway-api");
   return {
     image,

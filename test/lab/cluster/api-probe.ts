@@ -15,7 +15,7 @@ export interface ApiResponse {
  * or "api-refused".
  */
 export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
-  const { status, body } = await ask({ method: "GET", path, timeout: timeoutMs, ...adminPair() });
+  const { status, body } = await send({ method: "GET", path, timeout: timeoutMs, ...adminCredentials() });
   if (status === 200) return body;
   throw new BerthError("api-refused", `GET ${path}: ${status} ${body.slice(0, 300)}`);
 }
@@ -27,14 +27,14 @@ export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
 export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiResponse> {
   const type = Array.isArray(patch) ? "json" : "merge";
   const headers = { authorization: `Bearer ${token}`, "content-type": `application/${type}-patch+json` };
-  return ask({ method: "PATCH", path, timeout: 10_000, headers }, JSON.stringify(patch));
+  return send({ method: "PATCH", path, timeout: 10_000, headers }, JSON.stringify(patch));
 }
 
-function adminPair(): RequestOptions {
+function adminCredentials(): RequestOptions {
   return { cert: readFileSync(join(pkiDir, "admin.crt")), key: readFileSync(join(pkiDir, "admin.key")) };
 }
 
-function ask(options: RequestOptions, sent = ""): Promise<ApiResponse> {
+function send(options: RequestOptions, requestBody = ""): Promise<ApiResponse> {
   const ca = readFileSync(join(pkiDir, "ca.crt"));
   return new Promise((resolve, reject) => {
     const failed = (cause: unknown): void => {
@@ -52,7 +52,7 @@ function ask(options: RequestOptions, sent = ""): Promise<ApiResponse> {
       },
     );
     call.on("timeout", () => call.destroy(new Error(`no response within ${options.timeout} ms`)));
-    call.on("error", failed).end(sent);
+    call.on("error", failed).end(requestBody);
   });
 }
 

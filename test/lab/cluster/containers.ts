@@ -32,17 +32,8 @@ async function processesByContainer(recordRoot: string, ref: ContainerRef): Prom
     ...(ref.namespace === undefined ? [] : [`labels."io.kubernetes.pod.namespace"==${ref.namespace}`]),
   ].join(",");
   const { socket } = nodePaths(ref.node);
-  const list = await runOrThrow([
-    "ctr",
-    "--address",
-    socket,
-    "--namespace",
-    "k8s.io",
-    "containers",
-    "list",
-    "--quiet",
-    filter,
-  ]);
+  const ctr = ["ctr", "--address", socket, "--namespace", "k8s.io"];
+  const list = await runOrThrow([...ctr, "containers", "list", "--quiet", filter]);
   const ids = new Set(list.split("\n").filter(Boolean));
   return groupsBelow(join(recordRoot, labGroup, ref.node))
     .filter((group) => ids.has(basename(group)))
@@ -50,7 +41,7 @@ async function processesByContainer(recordRoot: string, ref: ContainerRef): Prom
     .map((processes) => processes.toSorted((left, right) => left.startTicks - right.startTicks));
 }
 
-async function some(recordRoot: string, ref: ContainerRef): Promise<ProcessId[][]> {
+async function requireProcesses(recordRoot: string, ref: ContainerRef): Promise<ProcessId[][]> {
   const found = await processesByContainer(recordRoot, ref);
   if (found.flat().length === 0)
     throw new BerthError("not-found", `node ${ref.node} runs no container of pod ${ref.pod}`);
@@ -60,7 +51,7 @@ async function some(recordRoot: string, ref: ContainerRef): Promise<ProcessId[][
 /** Sends SIGSTOP to every process of a pod's containers, and waits until all have stopped. */
 export async function freezeContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
   await waitFor(`pod ${ref.pod} to be frozen`, async () => {
-    const processes = (await some(recordRoot, ref)).flat();
+    const processes = (await requireProcesses(recordRoot, ref)).flat();
     for (const target of processes) signal(target, "SIGSTOP");
     return processes.every(({ pid }) => isStopped(pid)) ? true : undefined;
   });
@@ -68,12 +59,12 @@ export async function freezeContainers(recordRoot: string, ref: ContainerRef): P
 
 /** Resumes a frozen pod with SIGCONT. */
 export async function thawContainers(recordRoot: string, ref: ContainerRef): Promise<void> {
-  for (const target of (await some(recordRoot, ref)).flat()) signal(target, "SIGCONT");
+  for (const target of (await requireProcesses(recordRoot, ref)).flat()) signal(target, "SIGCONT");
 }
 
 /** Sends a signal to the first process of each of the pod's containers, or SIGKILL to all of their processes. */
 export async function killContainers(recordRoot: string, ref: ContainerRef, name: NodeJS.Signals): Promise<void> {
-  const containers = await some(recordRoot, ref);
+  const containers = await requireProcesses(recordRoot, ref);
   for (const target of containers.flatMap((processes) => (name === "SIGKILL" ? processes : processes.slice(0, 1))))
     signal(target, name);
 }

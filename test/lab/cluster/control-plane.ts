@@ -37,9 +37,9 @@ function apiServer(plan: LabPlan, { pkiDir }: ClusterPaths): string[] {
   ];
 }
 
-function controllerManager(places: ClusterPaths): string[] {
-  const { pkiDir } = places;
-  const kubeconfig = kubeconfigOf("controller-manager", places);
+function controllerManager(paths: ClusterPaths): string[] {
+  const { pkiDir } = paths;
+  const kubeconfig = kubeconfigOf("controller-manager", paths);
   return [
     ...["kube-controller-manager", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"],
     ...["--use-service-account-credentials", `--service-account-private-key-file=${join(pkiDir, "accounts.key")}`],
@@ -48,8 +48,8 @@ function controllerManager(places: ClusterPaths): string[] {
   ];
 }
 
-function scheduler(places: ClusterPaths): string[] {
-  const kubeconfig = kubeconfigOf("scheduler", places);
+function scheduler(paths: ClusterPaths): string[] {
+  const kubeconfig = kubeconfigOf("scheduler", paths);
   return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"];
 }
 
@@ -57,7 +57,7 @@ function scheduler(places: ClusterPaths): string[] {
 export function controlPlanePrograms(
   plan: LabPlan,
   binary: string,
-  places: ClusterPaths = labPaths,
+  paths: ClusterPaths = labPaths,
 ): { first: ProgramSpec[]; second: ProgramSpec[] } {
   const { namespace } = plan.controlPlane;
   const spec = (argv: readonly string[]): ProgramSpec => ({
@@ -66,7 +66,7 @@ export function controlPlanePrograms(
     argv: [binary, ...argv],
   });
   return {
-    first: [spec(etcd(places)), spec(apiServer(plan, places))],
-    second: [spec(controllerManager(places)), spec(scheduler(places))],
+    first: [spec(etcd(paths)), spec(apiServer(plan, paths))],
+    second: [spec(controllerManager(paths)), spec(scheduler(paths))],
   };
 }

@@ -84,8 +84,8 @@ export function kubeconfigOf(user: string, { pkiDir }: ClusterPaths = labPaths):
 }
 
 /** Generates a new CA and new keys for all components, so that no secret outlives a lab. */
-export async function createCredentials(plan: LabPlan, places: ClusterPaths = labPaths): Promise<void> {
-  const { pkiDir, kubeconfigPath } = places;
+export async function createCredentials(plan: LabPlan, paths: ClusterPaths = labPaths): Promise<void> {
+  const { pkiDir, kubeconfigPath } = paths;
   await mkdir(pkiDir, { recursive: true, mode: 0o700 });
   const authority = join(pkiDir, "ca");
   await runOrThrow([
@@ -103,6 +103,6 @@ export async function createCredentials(plan: LabPlan, places: ClusterPaths = la
   const users = ["controller-manager", "scheduler", "proxy", ...plan.nodes.map((node) => node.name)];
   await Promise.all([
     writeKubeconfig(pkiDir, kubeconfigPath, `https://${outsideLink.controlPlane}:${apiPort}`, "admin"),
-    ...users.map((user) => writeKubeconfig(pkiDir, kubeconfigOf(user, places), inside, user)),
+    ...users.map((user) => writeKubeconfig(pkiDir, kubeconfigOf(user, paths), inside, user)),
   ]);
 }

@@ -21,7 +21,7 @@ const KUBELET_SYSCTLS = [
   "vm/panic_on_oom",
 ];
 
-const holderName = (node: string): string => `mounts-${node}`;
+const keeperName = (node: string): string => `mounts-${node}`;
 const privateRoot = (node: string): string => join(nodePaths(node).dir, "root");
 const readyPath = (node: string): string => join(privateRoot(node), "ready");
 
@@ -52,9 +52,9 @@ function setupScript(node: string): string {
 }
 
 /** The process that creates a node's mount namespace and keeps it alive while the node's daemons restart. */
-export function mountsHolder(node: { readonly name: string; readonly namespace: string }): ProgramSpec {
+export function mountsKeeper(node: { readonly name: string; readonly namespace: string }): ProgramSpec {
   const argv = ["unshare", "--mount", "--propagation", "private", "sh", "-ec", setupScript(node.name)];
-  return { name: holderName(node.name), namespace: node.namespace, argv };
+  return { name: keeperName(node.name), namespace: node.namespace, argv };
 }
 
 export function mountsReady(node: string): boolean {
@@ -63,8 +63,8 @@ export function mountsReady(node: string): boolean {
 
 /** The argv that runs a command in a node's mount namespace. BerthError "os" unless that is completely set up. */
 export function inNodeMounts(node: string, argv: readonly string[]): string[] {
-  const holder = programProcess(holderName(node));
-  if (holder === undefined || !mountsReady(node))
+  const keeper = programProcess(keeperName(node));
+  if (keeper === undefined || !mountsReady(node))
     throw new BerthError("os", `node ${node} has no mount namespace; run \`make lab-down\` and start the lab again`);
-  return ["nsenter", `--mount=/proc/${holder.pid}/ns/mnt`, "--", ...argv];
+  return ["nsenter", `--mount=/proc/${keeper.pid}/ns/mnt`, "--", ...argv];
 }

@@ -50,27 +50,27 @@ describe("the ownership of a lab", () => {
   const owned: LabState = { ...kept, owner };
 
   test.each([
-    { name: "no state", state: undefined, alive: true, standing: "none" },
-    { name: "up without an owner", state: kept, alive: false, standing: "kept" },
-    { name: "up, its owner is alive", state: owned, alive: true, standing: "owned" },
-    { name: "up, its owner is dead", state: owned, alive: false, standing: "left-over" },
-    { name: "starting, its starter is alive", state: { ...owned, phase: "starting" }, alive: true, standing: "owned" },
+    { name: "no state", state: undefined, alive: true, ownership: "none" },
+    { name: "up without an owner", state: kept, alive: false, ownership: "kept" },
+    { name: "up, its owner is alive", state: owned, alive: true, ownership: "owned" },
+    { name: "up, its owner is dead", state: owned, alive: false, ownership: "left-over" },
+    { name: "starting, its starter is alive", state: { ...owned, phase: "starting" }, alive: true, ownership: "owned" },
     {
       name: "starting, its starter is dead",
       state: { ...owned, phase: "starting" },
       alive: false,
-      standing: "left-over",
+      ownership: "left-over",
     },
-    { name: "half ended", state: { ...owned, phase: "ending" }, alive: true, standing: "left-over" },
+    { name: "half ended", state: { ...owned, phase: "ending" }, alive: true, ownership: "left-over" },
     {
       name: "partly stopped, previously kept",
       state: { ...kept, phase: "ending" },
       alive: true,
-      standing: "left-over",
+      ownership: "left-over",
     },
-    { name: "from before a reboot", state: { ...kept, bootId: "yesterday" }, alive: true, standing: "left-over" },
-  ] as const)("$name: $standing", ({ state, alive, standing }) => {
-    expect(ownershipOf(state, { bootId: "today", alive: () => alive })).toBe(standing);
+    { name: "from before a reboot", state: { ...kept, bootId: "yesterday" }, alive: true, ownership: "left-over" },
+  ] as const)("$name: $ownership", ({ state, alive, ownership }) => {
+    expect(ownershipOf(state, { bootId: "today", alive: () => alive })).toBe(ownership);
   });
 
   test("refuses to start while a lab is up, and explains how to stop it", () => {

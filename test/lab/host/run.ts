@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { launchersDir, runDir } from "../paths.ts";
 
@@ -79,8 +80,8 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
 export async function runOrThrow(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const output = await run(argv, options);
   if (output.code === 0) return output.stdout;
-  const said = (output.stderr || output.stdout).trim().slice(-2000);
-  throw new BerthError("os", `${argv.join(" ").slice(0, 300)} exited with ${output.code}: ${said}`);
+  const message = (output.stderr || output.stdout).trim().slice(-2000);
+  throw new BerthError("os", `${argv.join(" ").slice(0, 300)} exited with ${output.code}: ${message}`);
 }
 
 /** The argv that runs a command inside a network namespace; `ip netns exec` would remount /sys and hide the cgroups. */
@@ -114,7 +115,7 @@ export async function waitFor<T>(
     } catch (thrown) {
       last = thrown;
     }
-    await new Promise((resolve) => setTimeout(resolve, everyMs));
+    await sleep(everyMs);
   }
   const because = last === undefined ? "" : `; last: ${BerthError.from(last).message}`;
   throw new BerthError("api-timeout", `waited ${timeoutMs} ms for ${what}${because}`, { cause: last });

@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { readState, withLock } from "../state.ts";
 import { cleanUp } from "./cleanup.ts";
@@ -28,7 +29,7 @@ export function startWatchdog(owner: ProcessId): void {
 }
 
 async function watch(owner: ProcessId): Promise<void> {
-  while (owns(owner) && isAlive(owner)) await new Promise((resolve) => setTimeout(resolve, 500));
+  while (owns(owner) && isAlive(owner)) await sleep(500);
   if (!owns(owner)) return;
   await withLock(async () => {
     if (owns(owner) && !isAlive(owner)) await cleanUp();

@@ -37,14 +37,14 @@ export function batch(namespace: string, lines: readonly string[]): Promise<stri
  * Returns the `ip -batch` lines that configure a host. Duplicate address detection is off, because the addresses are
  * known to be unique.
  */
-export function hostSetupLines(plan: LabPlan, station: LabHost): string[] {
+export function hostSetupLines(plan: LabPlan, host: LabHost): string[] {
   const gateway = plan.controlPlane;
-  const isGateway = station.name === gateway.name;
-  const pods = station.kind === "client" ? [] : plan.nodes.filter((node) => node.name !== station.name);
+  const isGateway = host.name === gateway.name;
+  const pods = host.kind === "client" ? [] : plan.nodes.filter((node) => node.name !== host.name);
   return [
     "link set lo up",
-    `addr add ${station.ipv4}/24 brd + dev eth0`,
-    `addr add ${station.ipv6}/64 dev eth0 nodad`,
+    `addr add ${host.ipv4}/24 brd + dev eth0`,
+    `addr add ${host.ipv6}/64 dev eth0 nodad`,
     "link set eth0 up",
     // There is nothing behind the gateway, but without a default route a Service's address would be rejected before
     // kube-proxy saw it.
@@ -58,12 +58,12 @@ export function hostSetupLines(plan: LabPlan, station: LabHost): string[] {
 
 /** Creates the switch, all namespaces and links, and this machine's link to the API server. */
 export async function createNetwork(plan: LabPlan): Promise<void> {
-  const stations = hostsOf(plan);
-  const namespaces = [switchNamespace, ...stations.map((station) => station.namespace)];
+  const hosts = hostsOf(plan);
+  const namespaces = [switchNamespace, ...hosts.map((host) => host.namespace)];
   await runOrThrow(["ip", "-batch", "-"], { input: namespaces.map((name) => `netns add ${name}\n`).join("") });
   await setSysctls(switchNamespace, switchSettings);
   await Promise.all(plan.nodes.map((node) => setSysctls(node.namespace, nodeSettings)));
-  const cables = stations.map(
+  const cables = hosts.map(
     ({ namespace, port, mac }) =>
       `link add eth0 address ${mac} netns ${namespace} type veth peer name ${port} netns ${switchNamespace}`,
   );
@@ -78,13 +78,13 @@ export async function createNetwork(plan: LabPlan): Promise<void> {
     "link set lo up",
     `link add ${bridgeName} type bridge`,
     `link set ${bridgeName} up`,
-    ...stations.map(({ port }) => `link set ${port} master ${bridgeName} up`),
+    ...hosts.map(({ port }) => `link set ${port} master ${bridgeName} up`),
   ]);
   await Promise.all(
-    stations.map((station) =>
-      batch(station.namespace, [
-        ...hostSetupLines(plan, station),
-        ...(station.kind === "control-plane"
+    hosts.map((host) =>
+      batch(host.namespace, [
+        ...hostSetupLines(plan, host),
+        ...(host.kind === "control-plane"
           ? [`addr add ${controlPlane}/${prefixLength} dev root0`, "link set root0 up"]
           : []),
       ]),
@@ -104,6 +104,6 @@ export async function removeNetwork(): Promise<void> {
 }
 
 /** Unplugs (false) or plugs in (true) a host's cable at the switch, so that the host's carrier changes. */
-export async function setCable(station: LabHost, plugged: boolean): Promise<void> {
-  await runOrThrow(["ip", "-n", switchNamespace, "link", "set", station.port, plugged ? "up" : "down"]);
+export async function setCable(host: LabHost, plugged: boolean): Promise<void> {
+  await runOrThrow(["ip", "-n", switchNamespace, "link", "set", host.port, plugged ? "up" : "down"]);
 }

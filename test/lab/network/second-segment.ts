@@ -9,6 +9,7 @@
 import { run, runOrThrow } from "../host/run.ts";
 import type { LabHost } from "../plan.ts";
 import { switchNamespace } from "../plan.ts";
+import { batch } from "./network.ts";
 
 export const secondDevice = "eth1";
 export const secondBridge = "br1";
@@ -32,30 +33,28 @@ export function secondInterfaceOf({ name, ipv4, ipv6, mac }: LabHost): SecondInt
 }
 
 /** Creates the bridge and the links. Throws BerthError "os" if they already exist. */
-export async function createSecondSegment(stations: readonly LabHost[]): Promise<void> {
-  const switchLines = [`link add ${secondBridge} type bridge`, `link set ${secondBridge} up`];
-  await runOrThrow(["ip", "-n", switchNamespace, "-batch", "-"], { input: `${switchLines.join("\n")}\n` });
-  const cables = stations.map((station) => {
-    const { port, mac } = secondInterfaceOf(station);
-    const own = `link add ${secondDevice} address ${mac} netns ${station.namespace} type veth`;
+export async function createSecondSegment(hosts: readonly LabHost[]): Promise<void> {
+  await batch(switchNamespace, [`link add ${secondBridge} type bridge`, `link set ${secondBridge} up`]);
+  const cables = hosts.map((host) => {
+    const { port, mac } = secondInterfaceOf(host);
+    const own = `link add ${secondDevice} address ${mac} netns ${host.namespace} type veth`;
     return `${own} peer name ${port} netns ${switchNamespace}\n`;
   });
   await runOrThrow(["ip", "-batch", "-"], { input: cables.join("") });
-  const ports = stations.map((station) => `link set ${secondInterfaceOf(station).port} master ${secondBridge} up\n`);
-  await runOrThrow(["ip", "-n", switchNamespace, "-batch", "-"], { input: ports.join("") });
-  for (const station of stations) {
-    const { ipv4, ipv6 } = secondInterfaceOf(station);
-    const lines = [
+  const ports = hosts.map((host) => `link set ${secondInterfaceOf(host).port} master ${secondBridge} up`);
+  await batch(switchNamespace, ports);
+  for (const host of hosts) {
+    const { ipv4, ipv6 } = secondInterfaceOf(host);
+    await batch(host.namespace, [
       `addr add ${ipv4}/24 brd + dev ${secondDevice}`,
       `addr add ${ipv6}/64 dev ${secondDevice} nodad`,
       `link set ${secondDevice} up`,
-    ];
-    await runOrThrow(["ip", "-n", station.namespace, "-batch", "-"], { input: `${lines.join("\n")}\n` });
+    ]);
   }
 }
 
 /** Removes the segment, if it exists, and the hosts' routes through it. */
-export async function removeSecondSegment(stations: readonly LabHost[]): Promise<void> {
-  for (const { namespace } of stations) await run(["ip", "-n", namespace, "link", "delete", secondDevice]);
+export async function removeSecondSegment(hosts: readonly LabHost[]): Promise<void> {
+  for (const { namespace } of hosts) await run(["ip", "-n", namespace, "link", "delete", secondDevice]);
   await run(["ip", "-n", switchNamespace, "link", "delete", secondBridge]);
 }

@@ -9,6 +9,6 @@ test.each([
     156,
   ],
   ["tcpdump: listening on eth0, link-type EN10MB (Ethernet), snapshot length 2048 bytes\n", 0],
-])("reads the number of dropped frames from tcpdump's output: %j", (said, frames) => {
-  expect(droppedByKernel(said)).toBe(frames);
+])("reads the number of dropped frames from tcpdump's output: %j", (output, frames) => {
+  expect(droppedByKernel(output)).toBe(frames);
 });

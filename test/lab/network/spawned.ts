@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { searchPath, waitFor } from "../host/run.ts";
 import { type CapturedFrame, type DecodedFrame, decodeFrame, PcapSplitter } from "./frames.ts";
@@ -176,7 +177,7 @@ export class Capture {
   }
 
   /** Frames so far, decoded. */
-  get views(): readonly DecodedFrame[] {
+  get decoded(): readonly DecodedFrame[] {
     return this.#frames.map(decodeFrame);
   }
 
@@ -185,11 +186,11 @@ export class Capture {
    * Throws BerthError "os" if the kernel dropped a frame, since the capture is then incomplete.
    */
   async stop(): Promise<readonly DecodedFrame[]> {
-    await new Promise((resolve) => setTimeout(resolve, settleMs));
+    await sleep(settleMs);
     await this.#process.stop("SIGINT");
     const dropped = droppedByKernel(this.#process.stderr);
     if (dropped > 0) throw new BerthError("os", `the capture is incomplete: ${dropped} frames dropped by the kernel`);
-    return this.views;
+    return this.decoded;
   }
 }
 

@@ -22,11 +22,11 @@ export function condaDirectory(packages: readonly string[]): string {
 export function condaPrograms(
   packages: readonly string[],
   programs: readonly string[],
-  say: LogProgress,
+  log: LogProgress,
 ): Promise<string> {
   return cachedDirectory(condaDirectory(packages), async (content, scratch) => {
     if (findProgram("micromamba") === undefined) throw new BerthError("os", "micromamba is not on the PATH");
-    say(`downloading from conda-forge: ${packages.join(" ")}`);
+    log(`downloading from conda-forge: ${packages.join(" ")}`);
     const prefix = join(scratch, "environment");
     // micromamba registers every environment in the home directory, so it gets its own. The user's mirrors still apply.
     for (const name of [".condarc", ".mambarc"])

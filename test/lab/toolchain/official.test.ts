@@ -58,8 +58,8 @@ describe("the official Kubernetes binaries", () => {
     expect(leftOver()).toEqual(["kubernetes"]);
     expect(readdirSync(directory).sort()).toEqual(["cluster", ...names].sort());
     for (const name of names) {
-      const said = execFileSync(join(directory, "cluster"), [name, "--a=b c", "*"], { encoding: "utf8" });
-      expect(said.trim()).toBe(`${name} 2: --a=b c *`);
+      const output = execFileSync(join(directory, "cluster"), [name, "--a=b c", "*"], { encoding: "utf8" });
+      expect(output.trim()).toBe(`${name} 2: --a=b c *`);
     }
     rmSync(directory, { recursive: true });
   });

@@ -42,11 +42,11 @@ export interface Archive {
   readonly slowSecondsMax?: number;
 }
 
-async function fetchArchive(archive: Archive, path: string, say: LogProgress): Promise<void> {
+async function fetchArchive(archive: Archive, path: string, log: LogProgress): Promise<void> {
   const startedAt = performance.now();
   const timer = setInterval(() => {
     const megabytes = existsSync(path) ? Math.round(statSync(path).size / 1e6) : 0;
-    say(`fetching Kubernetes: ${megabytes} MB, ${Math.round((performance.now() - startedAt) / 1000)} s`);
+    log(`fetching Kubernetes: ${megabytes} MB, ${Math.round((performance.now() - startedAt) / 1000)} s`);
   }, 5000);
   const limits = ["--connect-timeout", "10", "--speed-limit", `${slowBytesPerSecond}`];
   const slow = ["--speed-time", `${archive.slowSecondsMax ?? slowSecondsMax}`];
@@ -63,10 +63,10 @@ async function fetchArchive(archive: Archive, path: string, say: LogProgress): P
  * Downloads an archive of Kubernetes' server programs into a directory, which appears only once it is complete and
  * verified. On failure it leaves no files and throws BerthError "os" with the cause.
  */
-export async function fetchPrograms(archive: Archive, directory: string, say: LogProgress): Promise<void> {
+export async function fetchPrograms(archive: Archive, directory: string, log: LogProgress): Promise<void> {
   await cachedDirectory(directory, async (partial, scratch) => {
     const packed = join(scratch, "server.tar.gz");
-    await fetchArchive(archive, packed, say);
+    await fetchArchive(archive, packed, log);
     const members = kubernetesPrograms.map((name) => `kubernetes/server/bin/${name}`);
     await runOrThrow(["tar", "-xzf", packed, "-C", partial, "--strip-components=3", ...members], {
       timeoutMs: 300_000,
@@ -85,12 +85,12 @@ export function officialDirectory(release: string): string {
  * Downloads a release and returns its launcher. The release has no etcd, so that is the machine's or Debian's.
  * BerthError says why the programs are unavailable.
  */
-export async function officialCluster(server: string, release: string, say: LogProgress): Promise<string> {
+export async function officialCluster(server: string, release: string, log: LogProgress): Promise<string> {
   const path = `${release}/kubernetes-server-linux-${process.arch === "arm64" ? "arm64" : "amd64"}.tar.gz`;
   const sha512 = sums[path];
   if (sha512 === undefined) throw new BerthError("not-found", `no checksum of ${path} is known`);
   const directory = officialDirectory(release);
-  await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, say);
+  await fetchPrograms({ url: `${server.replace(/\/+$/, "")}/${path}`, sha512 }, directory, log);
   const etcd = findProgram("etcd") ?? join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
   // The lab needs this flag, which etcd lacks before 3.4.
   await runOrThrow([etcd, "--unsafe-no-fsync", "--version"]);

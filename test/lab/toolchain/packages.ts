@@ -47,25 +47,25 @@ function adviseInstalling(thrown: unknown): never {
 }
 
 /** Puts the missing programs on `searchPath`. BerthError "os" names the packages to install if that fails. */
-export async function ensurePackages(say: LogProgress, needed: NeededFiles = labFiles): Promise<void> {
-  await unpackPrograms(say, missingPackages(searchPath.split(delimiter), existsSync, needed));
+export async function ensurePackages(log: LogProgress, needed: NeededFiles = labFiles): Promise<void> {
+  await unpackPrograms(log, missingPackages(searchPath.split(delimiter), existsSync, needed));
 }
 
 /** Unpacks packages and puts their programs on `searchPath`. */
-export async function unpackPrograms(say: LogProgress, missing: readonly string[]): Promise<void> {
+export async function unpackPrograms(log: LogProgress, missing: readonly string[]): Promise<void> {
   if (missing.length === 0) return;
-  say(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
+  log(`unpacking Debian packages into ${cacheDir()} (nothing is installed): ${missing.join(" ")}`);
   writeLaunchers(await unpackedPackages("programs", missing).catch(adviseInstalling));
 }
 
 /** The directory of the CNI plugins: the machine's own, or else Debian's in the cache. */
-export async function cniPlugins(say: LogProgress): Promise<string> {
+export async function cniPlugins(log: LogProgress): Promise<string> {
   const complete = (directory: string): boolean =>
     ["bridge", "host-local", "loopback", "tuning"].every((plugin) => existsSync(join(directory, plugin)));
   const directory =
     ["/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin"].find(complete) ??
     join(await unpackedPackages("containernetworking-plugins").catch(adviseInstalling), "usr/lib/cni");
-  say(`CNI plugins from ${directory}`);
+  log(`CNI plugins from ${directory}`);
   return directory;
 }
 
@@ -92,8 +92,8 @@ function overlaid(tree: string): string[] {
   return ["unshare", "--mount", "sh", "-ec", script, tree];
 }
 
-/** Writes a launcher for each program of a tree. They make up for what the packages' installation scripts would do. */
-function writeLaunchers(tree: string): void {
+/** Writes a script that runs a program of an unpacked tree. It makes up for the package's installation scripts. */
+export function writeLauncher(launcher: string, tree: string, program: string): void {
   const variables = {
     LD_LIBRARY_PATH: libraryPath(tree),
     XTABLES_LIBDIR: pathsIn(tree, "usr/lib/*/xtables").join(delimiter),
@@ -101,15 +101,20 @@ function writeLaunchers(tree: string): void {
   const exports = Object.entries(variables)
     .filter(([, value]) => value !== "")
     .map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
-  for (const path of pathsIn(tree, "{usr/,}{s,}bin/*")) {
-    const name = basename(path);
-    // tcpdump would switch to a user that does not exist.
-    const flags = name === "tcpdump" ? ["-Z", "root"] : [];
-    const command = [...(NOT_RELOCATABLE.test(name) ? overlaid(tree) : []), path, ...flags];
-    const script = `#!/bin/sh\n${exports.join("")}exec ${command.map(shellQuote).join(" ")} "$@"\n`;
+  const name = basename(program);
+  // tcpdump would switch to a user that does not exist.
+  const flags = name === "tcpdump" ? ["-Z", "root"] : [];
+  const command = [...(NOT_RELOCATABLE.test(name) ? overlaid(tree) : []), program, ...flags];
+  writeScript(launcher, `#!/bin/sh\n${exports.join("")}exec ${command.map(shellQuote).join(" ")} "$@"\n`);
+}
+
+/** Puts every program of a tree on `searchPath`. */
+function writeLaunchers(tree: string): void {
+  for (const program of pathsIn(tree, "{usr/,}{s,}bin/*")) {
+    const name = basename(program);
     // Debian's default alternative for iptables is iptables-nft.
     for (const alias of new Set([name, name.replace("tables-nft", "tables")]))
-      writeScript(join(launchersDir(), alias), script);
+      writeLauncher(join(launchersDir(), alias), tree, program);
   }
 }
 

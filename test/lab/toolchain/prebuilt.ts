@@ -23,7 +23,7 @@ export interface Source {
 export async function firstAvailable(
   what: string,
   sources: readonly Source[],
-  say: LogProgress,
+  log: LogProgress,
 ): Promise<{ path: string; source: string }> {
   const failures: string[] = [];
   for (const { name, obtain } of sources.toSorted((a, b) => Number(b.cached) - Number(a.cached))) {
@@ -32,19 +32,19 @@ export async function firstAvailable(
     } catch (thrown) {
       const failure = `${what} is not available from ${name}: ${BerthError.from(thrown).message}`;
       failures.push(failure);
-      say(failure);
+      log(failure);
     }
   }
   throw new BerthError("os", failures.join("\n"));
 }
 
 /** A single program of a conda-forge package. It must have a `version` command, which shows that it runs here. */
-export function condaSource(specification: string, program: string, say: LogProgress): Source {
+export function condaSource(specification: string, program: string, log: LogProgress): Source {
   return {
     name: "conda-forge",
     cached: existsSync(condaDirectory([specification])),
     obtain: async () => {
-      const path = join(await condaPrograms([specification], [program], say), program);
+      const path = join(await condaPrograms([specification], [program], log), program);
       await runOrThrow([path, "version"]);
       return path;
     },
@@ -57,13 +57,13 @@ export function condaSource(specification: string, program: string, say: LogProg
 export function prebuiltKubernetes(
   requested: KubernetesVersion | undefined,
   release: string,
-  say: LogProgress,
+  log: LogProgress,
 ): Source[] {
   const server = process.env["BERTH_KUBERNETES_URL"] || "none";
   const official: Source = {
     name: "the official download",
     cached: existsSync(officialDirectory(release)),
-    obtain: () => officialCluster(server, release, say),
+    obtain: () => officialCluster(server, release, log),
   };
   const version = requested ?? CONDA_DEFAULT_VERSION;
   const packages = [...["server", "node", "client"].map((part) => `kubernetes-${part}=${version}`), "etcd"];
@@ -71,7 +71,7 @@ export function prebuiltKubernetes(
     name: "conda-forge",
     cached: existsSync(condaDirectory(packages)),
     obtain: async () => {
-      const cluster = join(await condaPrograms(packages, [...kubernetesPrograms, "etcd"], say), "cluster");
+      const cluster = join(await condaPrograms(packages, [...kubernetesPrograms, "etcd"], log), "cluster");
       writeScript(cluster, launcher);
       await runOrThrow([cluster, "etcd", "--unsafe-no-fsync", "--version"]);
       return cluster;

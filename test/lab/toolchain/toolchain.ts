@@ -14,6 +14,11 @@ import { condaSource, firstAvailable, prebuiltKubernetes, type Source } from "./
 
 export type LogProgress = (line: string) => void;
 
+/** Prints progress on standard error, after a prefix. */
+export function progressLogger(prefix: string): LogProgress {
+  return (line) => process.stderr.write(`${prefix}: ${line}\n`);
+}
+
 export const backendImage = "lab.local/backend:1";
 export const traefikImage = "lab.local/traefik:1";
 
@@ -91,12 +96,12 @@ function cachePath(module: Module, version: string): string {
 }
 
 /** Builds a Go module unless it is cached, and returns the binary's path. */
-async function build(module: Module, version: string, say: LogProgress): Promise<string> {
+async function build(module: Module, version: string, log: LogProgress): Promise<string> {
   const path = cachePath(module, version);
   if (existsSync(path)) return path;
   await mkdir(dirname(path), { recursive: true });
   const partial = `${path}.partial`;
-  await compile(module, partial, say);
+  await compile(module, partial, log);
   await rename(partial, path);
   return path;
 }
@@ -108,7 +113,7 @@ export function buildStep(line: string): "fetched" | "compiled" | "other" {
 }
 
 /** Reports progress by counting the packages and modules that `go build -v` prints. */
-async function compile(module: Module, output: string, say: LogProgress): Promise<void> {
+async function compile(module: Module, output: string, log: LogProgress): Promise<void> {
   const startedAt = performance.now();
   const seconds = (): string => `${Math.round((performance.now() - startedAt) / 1000)} s`;
   let fetched = 0;
@@ -122,10 +127,10 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
     else if (step === "compiled") compiled += 1;
     else if (line !== "" && errors.length < 50) errors.push(line);
   };
-  say(`building ${module.output} from Go source (takes minutes on the first run, then cached)`);
+  log(`building ${module.output} from Go source (takes minutes on the first run, then cached)`);
   const timer = setInterval(() => {
     const of = total === undefined ? "" : ` of at most ${total}`;
-    say(`building ${module.output}: ${fetched} modules fetched, ${compiled}${of} packages compiled, ${seconds()}`);
+    log(`building ${module.output}: ${fetched} modules fetched, ${compiled}${of} packages compiled, ${seconds()}`);
   }, 5000);
   const dependencies = `-modfile=${module.dependencies}`;
   const listing = run(["go", "list", "-C", module.directory, dependencies, "-deps", module.program], {
@@ -135,20 +140,9 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
   void listing.then((list) => {
     total = list.code === 0 ? list.stdout.split("\n").length : undefined;
   });
-  const flags = [
-    "-C",
-    module.directory,
-    dependencies,
-    "-v",
-    "-trimpath",
-    ...(module.flags ?? []),
-    "-ldflags",
-    module.ldflags,
-    "-o",
-    output,
-    module.program,
-  ];
-  const child = spawn("go", ["build", ...flags], { env: buildEnvironment, stdio: ["ignore", "ignore", "pipe"] });
+  const flags = [dependencies, "-v", "-trimpath", ...(module.flags ?? []), "-ldflags", module.ldflags];
+  const args = ["build", "-C", module.directory, ...flags, "-o", output, module.program];
+  const child = spawn("go", args, { env: buildEnvironment, stdio: ["ignore", "ignore", "pipe"] });
   child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
@@ -158,42 +152,42 @@ async function compile(module: Module, output: string, say: LogProgress): Promis
     child.on("error", reject).on("close", (code_) => resolve(code_ ?? -1));
   }).finally(() => clearInterval(timer));
   if (code !== 0) throw new BerthError("os", `go build of ${module.output} failed:\n${errors.join("\n")}`);
-  say(`built ${module.output}: ${compiled} packages compiled, ${seconds()}`);
+  log(`built ${module.output}: ${compiled} packages compiled, ${seconds()}`);
 }
 
 /** Builds a program of the Go module in a directory unless it is cached, and returns its path. */
 export async function goProgram(
   directory: string,
   output: string,
-  say: LogProgress,
+  log: LogProgress,
   program = ".",
   flags: readonly string[] = [],
 ): Promise<string> {
-  return build({ ...toolsModule, directory, output, program, flags }, await goVersion(), say);
+  return build({ ...toolsModule, directory, output, program, flags }, await goVersion(), log);
 }
 
 /** Returns the source directory and version of a dependency of the Go module in `directory`. */
 export async function goDependency(directory: string, name: string): Promise<{ path: string; version: string }> {
-  const said = await runOrThrow(["go", "-C", directory, "mod", "download", "-json", name], { timeoutMs: 120_000 });
-  const module = JSON.parse(said) as { readonly Dir: string; readonly Version: string };
+  const output = await runOrThrow(["go", "-C", directory, "mod", "download", "-json", name], { timeoutMs: 120_000 });
+  const module = JSON.parse(output) as { readonly Dir: string; readonly Version: string };
   return { path: module.Dir, version: module.Version };
 }
 
-function compiledSource(module: Module, version: string, say: LogProgress): Source {
+function compiledSource(module: Module, version: string, log: LogProgress): Source {
   const cached = existsSync(cachePath(module, version));
-  return { name: "Go source", cached, obtain: () => build(module, version, say) };
+  return { name: "Go source", cached, obtain: () => build(module, version, log) };
 }
 
 /** The path of a program from conda-forge, or else compiled from the Go module of the same name in this folder. */
-async function thirdPartyProgram(name: string, condaPackage: string, say: LogProgress): Promise<string> {
+async function thirdPartyProgram(name: string, condaPackage: string, log: LogProgress): Promise<string> {
   const module = { ...toolsModule, directory: join(sourceDir, "go", name), output: name, program: "tool" };
-  const sources = [condaSource(condaPackage, name, say), compiledSource(module, await goVersion(), say)];
-  return (await firstAvailable(name, sources, say)).path;
+  const sources = [condaSource(condaPackage, name, log), compiledSource(module, await goVersion(), log)];
+  return (await firstAvailable(name, sources, log)).path;
 }
 
-/** Downloads or builds Helm, or finds it in the cache; its path. */
-export function helmProgram(say: LogProgress): Promise<string> {
-  return thirdPartyProgram("helm", "kubernetes-helm=4.2", say);
+/** Downloads or builds Helm unless it is cached, and returns its path. */
+export function helmProgram(log: LogProgress): Promise<string> {
+  return thirdPartyProgram("helm", "kubernetes-helm=4.2", log);
 }
 
 /** Writes an image archive next to a built program unless it exists, and returns its path. */
@@ -211,9 +205,9 @@ export async function archiveOf(
   return path;
 }
 
-/** Downloads or builds Traefik, or finds it in the cache; the path of an archive with its image. */
-export async function traefikArchive(say: LogProgress): Promise<string> {
-  const program = await thirdPartyProgram("traefik", "traefik=3.6", say);
+/** Downloads or builds Traefik unless it is cached, and returns the path of an archive with its image. */
+export async function traefikArchive(log: LogProgress): Promise<string> {
+  const program = await thirdPartyProgram("traefik", "traefik=3.6", log);
   // conda-forge's build is position-independent: it needs the dynamic loader, though no library.
   const loaders = (parsePlatforms("") ?? []).map(({ loader }) => ({
     path: loader.slice(1),
@@ -224,11 +218,11 @@ export async function traefikArchive(say: LogProgress): Promise<string> {
 }
 
 export interface Toolchain {
-  /** Every Kubernetes program and etcd, by first argument. */
+  /** A program that runs etcd or any Kubernetes program, as its first argument says. */
   readonly cluster: string;
   /** The version that runs and where it came from, such as "Kubernetes v1.34.3 from conda-forge". */
   readonly description: string;
-  /** backend, pause and connect, by first argument; static, runs anywhere. */
+  /** The static program from test/lab/go/tools, which runs in any namespace. */
   readonly tools: string;
   /** docker-archive with the sandbox and the backend image. */
   readonly images: string;
@@ -238,15 +232,15 @@ export interface Toolchain {
  * Builds or downloads everything that the lab runs, unless it is cached. Throws BerthError "os" with the compiler's
  * output on failure.
  */
-export async function prepareToolchain(say: LogProgress, requested?: KubernetesVersion): Promise<Toolchain> {
+export async function prepareToolchain(log: LogProgress, requested?: KubernetesVersion): Promise<Toolchain> {
   const version = await goVersion();
   const kubernetes = requested ?? kubernetesVersions[0];
   const sources = [
-    ...prebuiltKubernetes(requested, releases[kubernetes], say),
-    compiledSource(clusterModule(kubernetes), version, say),
+    ...prebuiltKubernetes(requested, releases[kubernetes], log),
+    compiledSource(clusterModule(kubernetes), version, log),
   ];
   // Download and compile in parallel, and wait for both even if one fails.
-  const work = [firstAvailable("Kubernetes", sources, say), build(toolsModule, version, say)] as const;
+  const work = [firstAvailable("Kubernetes", sources, log), build(toolsModule, version, log)] as const;
   await Promise.allSettled(work);
   const [{ path: cluster, source }, tools] = await Promise.all(work);
   const images = await archiveOf(tools, [
@@ -254,6 +248,6 @@ export async function prepareToolchain(say: LogProgress, requested?: KubernetesV
     { name: backendImage, entrypoint: ["/tools", "backend"], user: "65532:65532" },
   ]);
   const description = `${(await runOrThrow([cluster, "kubelet", "--version"])).trim()} from ${source}`;
-  say(description);
+  log(description);
   return { cluster, description, tools, images };
 }
