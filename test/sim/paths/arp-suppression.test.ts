@@ -44,6 +44,17 @@ describe("a switch replies on behalf of the holder", () => {
     },
   );
 
+  test("a holder without API access that replied when its Lease expired is probed again, and replaced when it dies", () => {
+    const { cluster, holder } = settledCluster(7);
+    cluster.setApiReachable(holder, false);
+    cluster.run(16_000);
+    cluster.resetOutages();
+    injectFault(cluster, "power", holder, 60_000);
+    cluster.run(15_000);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(6_000);
+    expectNoViolations(cluster);
+  });
+
   test.each([1, 2, 3, 4, 5])("nothing moves when the holder loses only API access (seed %i)", (seed) => {
     const { cluster, holder } = settledCluster(seed);
     cluster.network.loss = 0.1;

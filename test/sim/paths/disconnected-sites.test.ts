@@ -3,8 +3,10 @@
  * about a holder that it has never reached.
  */
 import { describe, expect, test } from "@jest/globals";
-import { ADDRESS } from "../scenarios/fixtures.ts";
-import { Cluster } from "../world/cluster.ts";
+import { injectFault } from "../random/faults.ts";
+import { ADDRESS, allViolations, EDGE, FOR_LONG_MS, firstSeeds, preferEdgeNodes } from "../scenarios/fixtures.ts";
+import { Cluster, type ClusterOptions } from "../world/cluster.ts";
+import { nodeObject } from "../world/objects.ts";
 
 /** A cluster that is partitioned from the start into the given sides. */
 function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
@@ -89,4 +91,33 @@ test("in a private VLAN, a dead holder is replaced only when its Lease expires",
   expect(cluster.holder(ADDRESS)).not.toBe(holder);
   expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
   expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+});
+
+describe("in a private VLAN with a router", () => {
+  function privateVlan(options: ClusterOptions): Cluster {
+    const cluster = new Cluster(options);
+    cluster.network.isolated = true;
+    cluster.run(12_000);
+    cluster.moves.length = 0;
+    return cluster;
+  }
+
+  test("nothing moves during or after an API outage, in which no Lease can be renewed", () => {
+    const cluster = privateVlan({ seed: 7, nodes: 3, addresses: 6 });
+    injectFault(cluster, "api-down", "n1", 60_000);
+    cluster.run(90_000);
+    expect(cluster.moves).toEqual([]);
+  });
+
+  test.each(firstSeeds(4))("a dead holder's address goes straight to the preferred node (seed %i)", (seed) => {
+    const cluster = privateVlan({ seed, nodes: 4, addresses: 1 });
+    const holder = cluster.holder(ADDRESS) ?? "";
+    const preferred = cluster.names.find((node) => node !== holder) ?? "";
+    preferEdgeNodes(cluster);
+    cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(60_000);
+    expect(cluster.moves.map(({ node }) => node)).toEqual([preferred]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
 });

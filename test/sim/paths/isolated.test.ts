@@ -4,33 +4,81 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
-import { NO_MUTATION } from "../mutation/mutation.ts";
-import { describeMoves } from "../mutation/scenarios/common.ts";
-import * as scenarios from "../mutation/scenarios/isolated.ts";
 import { injectFault } from "../random/faults.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
+import {
+  ADDRESS,
+  allViolations,
+  EDGE,
+  FOR_LONG_MS,
+  preferEdgeNodes,
+  runUntil,
+  settledCluster,
+} from "../scenarios/fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
 
 const FAULTS = ["dead-port", "mute", "deaf"] as const;
+/** The indexes of the two standby nodes, one of which is the first candidate. */
+const STANDBYS = [0, 1];
+/** By then an isolated node has noticed, and has published that in its next Lease renewal. */
+const ISOLATION_PUBLISHED_MS = 10_500;
+/**
+ * The maximum client outage, whenever the fault occurs: the node notices within 6.2 s, waits 3 s to see whether all
+ * nodes are affected, and hands over.
+ */
+const MAX_OUTAGE_MS = 10_000;
+/** The maximum client outage for a timely move. */
+const MOVE_MS = 300;
+
+function withIsolatedStandby(fault: (typeof FAULTS)[number], standby: number) {
+  const scenario = settledCluster();
+  const isolated = scenario.others[standby] ?? "";
+  injectFault(scenario.cluster, fault, isolated, FOR_LONG_MS);
+  return { ...scenario, isolated };
+}
+
+function expectOutageWithin(cluster: Cluster, ms: number): void {
+  expect(cluster.longestOutageMs).toBeLessThanOrEqual(ms);
+  expect(allViolations(cluster)).toEqual([]);
+}
 
 describe.each(FAULTS)("a standby node is isolated (%s)", (fault) => {
-  test("an ineligible holder hands over to the connected node", () => {
-    expect(scenarios.holderHandsOver(fault)(NO_MUTATION)).toEqual([]);
+  test.each(STANDBYS)("an ineligible holder hands over to the connected node (standby %i)", (standby) => {
+    const { cluster, holder } = withIsolatedStandby(fault, standby);
+    cluster.run(ISOLATION_PUBLISHED_MS);
+    cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+    cluster.run(15_000);
+    expectOutageWithin(cluster, MOVE_MS);
   });
 
-  test("a holder that shuts down is replaced by the connected node", () => {
-    expect(scenarios.holderShutsDown(fault)(NO_MUTATION)).toEqual([]);
+  test.each(STANDBYS)("a holder that shuts down is replaced by the connected node (standby %i)", (standby) => {
+    const { cluster, holder } = withIsolatedStandby(fault, standby);
+    cluster.run(ISOLATION_PUBLISHED_MS);
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(15_000);
+    expectOutageWithin(cluster, MOVE_MS);
   });
 
-  test("the first addresses go to connected nodes", () => {
-    expect(scenarios.firstAddresses(fault)(NO_MUTATION)).toEqual([]);
+  test("the first addresses go to connected nodes, although no speaker has probed before", () => {
+    const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 0 });
+    cluster.run(12_000);
+    injectFault(cluster, fault, "n1", FOR_LONG_MS);
+    cluster.run(3_000);
+    for (let index = 0; index < 9; index++) cluster.api.putVip(virtualIP(serviceAddress(index), 0));
+    cluster.run(10_000);
+    expectOutageWithin(cluster, 5_000);
   });
 
   test.each([0, 500, 2_000, 4_000, 6_000])(
     "clients recover within ten seconds if the fault begins %i ms before a hand-over",
     (beforeMs) => {
-      expect(scenarios.isolatedBeforeHandOver(fault, beforeMs)(NO_MUTATION)).toEqual([]);
+      for (const standby of STANDBYS) {
+        const { cluster, holder } = withIsolatedStandby(fault, standby);
+        cluster.run(beforeMs);
+        cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+        cluster.run(20_000);
+        expectOutageWithin(cluster, MAX_OUTAGE_MS);
+      }
     },
   );
 
@@ -38,42 +86,72 @@ describe.each(FAULTS)("a standby node is isolated (%s)", (fault) => {
     const { cluster, others } = settledCluster({ addresses: 6 });
     const [broken = ""] = others;
     injectFault(cluster, fault, broken, 120_000);
-    cluster.run(scenarios.ISOLATION_PUBLISHED_MS);
+    cluster.run(ISOLATION_PUBLISHED_MS);
     cluster.resetOutages();
     cluster.moves.length = 0;
-    const preferred = [{ weight: 10, selector: { matchLabels: { edge: "yes" }, matchExpressions: [] } }];
-    cluster.api.putNode(broken, nodeObject({ labels: { edge: "yes" } }));
-    for (const vip of cluster.api.vips.values()) cluster.api.putVip({ ...vip, l2: { ...vip.l2, preferred } });
+    cluster.api.putNode(broken, nodeObject({ labels: EDGE }));
+    preferEdgeNodes(cluster);
     cluster.run(110_000);
-    expect(describeMoves(cluster)).toBe("");
+    expect(cluster.moves).toEqual([]);
     cluster.run(40_000);
     expect(cluster.holder(ADDRESS)).toBe(broken);
-    expect(scenarios.clientOutageWithin(cluster, 300)).toEqual([]);
+    expectOutageWithin(cluster, 300);
   });
 });
 
-test("a node with a dead port does not take over from a working holder whose Lease expired", () => {
-  expect(scenarios.holderLeaseExpires(NO_MUTATION)).toEqual([]);
-});
+describe.each(STANDBYS)("standby %i", (standby) => {
+  test("with a dead port, does not take over from a working holder whose Lease expired", () => {
+    const { cluster, holder } = withIsolatedStandby("dead-port", standby);
+    cluster.run(3_000);
+    injectFault(cluster, "cut-off", holder, 25_000);
+    cluster.run(60_000);
+    expect(cluster.holder(ADDRESS)).toBe(holder);
+    expectOutageWithin(cluster, 0);
+  });
 
-test("an isolated node declines a hand-over from a holder that does not know of the isolation yet", () => {
-  expect(scenarios.namedTooEarly(NO_MUTATION)).toEqual([]);
+  test("if deaf, declines a hand-over from a holder that does not know of the isolation yet", () => {
+    const { cluster, holder, isolated } = withIsolatedStandby("deaf", standby);
+    const [process] = cluster.processes.get(isolated) ?? [];
+    cluster.api.slowMs = 2_000;
+    runUntil(cluster, () => process?.state.connectivity.get("eth0")?.connected === false, MAX_OUTAGE_MS, 10);
+    cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+    cluster.run(20_000);
+    expect(cluster.moves.map(({ node }) => node)).not.toContain(isolated);
+    expectOutageWithin(cluster, 1_000);
+  });
+
+  // The third node's speaker restarts after the fault, so it has never had a reply from the deaf node.
+  test("if deaf, hands an address on although no peer can declare it failed", () => {
+    const { cluster, holder, others, isolated } = withIsolatedStandby("deaf", standby);
+    for (const node of others) if (node !== isolated) injectFault(cluster, "crash-and-restart", node, 0);
+    cluster.run(2_000);
+    cluster.api.putNode(holder, nodeObject({ outOfService: true }));
+    cluster.run(20_000);
+    expectOutageWithin(cluster, MAX_OUTAGE_MS);
+  });
 });
 
 describe("isolation changes nothing when no better node exists", () => {
   /** Isolates all nodes from each other, as when a private VLAN is switched on. There is no router. */
   function allIsolated() {
-    const story = settledCluster({ gateway: false, addresses: 3 });
-    story.cluster.network.isolated = true;
-    story.cluster.run(12_000);
-    return story;
+    const scenario = settledCluster({ gateway: false, addresses: 3 });
+    scenario.cluster.network.isolated = true;
+    scenario.cluster.run(12_000);
+    return scenario;
   }
 
   test("nothing moves when all nodes are isolated", () => {
     const { cluster } = allIsolated();
     cluster.run(60_000);
-    expect(describeMoves(cluster)).toBe("");
-    expect(scenarios.clientOutageWithin(cluster, 0)).toEqual([]);
+    expect(cluster.moves).toEqual([]);
+    expectOutageWithin(cluster, 0);
+  });
+
+  test("a dead holder is replaced on Lease expiry when all nodes are isolated", () => {
+    const { cluster, holder } = allIsolated();
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(20_000);
+    expectOutageWithin(cluster, 13_300);
   });
 
   test("new addresses, a node that leaves and a node that dies are handled as usual when all nodes are isolated", () => {
@@ -84,13 +162,12 @@ describe("isolation changes nothing when no better node exists", () => {
     expect(cluster.invariants.announcingNodes(serviceAddress(10))).toHaveLength(1);
     cluster.api.putNode(holder, nodeObject({ outOfService: true }));
     cluster.run(5_000);
-    expect(scenarios.clientOutageWithin(cluster, 2_000)).toEqual([]);
+    expectOutageWithin(cluster, 2_000);
     cluster.api.putNode(holder, nodeObject());
     injectFault(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
     cluster.run(20_000);
     expect(cluster.timeline.now - before).toBeLessThan(30_000);
-    expect(allViolations(cluster)).toEqual([]);
-    expect(scenarios.clientOutageWithin(cluster, 13_300)).toEqual([]);
+    expectOutageWithin(cluster, 13_300);
   });
 
   test("the first address is announced in a private VLAN without a router", () => {
@@ -128,7 +205,7 @@ describe("isolation changes nothing when no better node exists", () => {
   test("an isolated node holds the address if the only other node is ineligible", () => {
     const { cluster, holder, others } = settledCluster({ nodes: 2 });
     injectFault(cluster, "dead-port", others[0] ?? "", FOR_LONG_MS);
-    cluster.run(scenarios.ISOLATION_PUBLISHED_MS);
+    cluster.run(ISOLATION_PUBLISHED_MS);
     cluster.api.putNode(holder, nodeObject({ outOfService: true }));
     cluster.run(5_000);
     expect(allViolations(cluster)).toEqual([]);
@@ -141,8 +218,7 @@ describe("isolation changes nothing when no better node exists", () => {
       const { cluster, others } = settledCluster({ seed, gateway: false, addresses: 6 });
       for (const node of others) injectFault(cluster, "power", node, FOR_LONG_MS);
       cluster.run(20_000);
-      expect(allViolations(cluster)).toEqual([]);
-      expect(scenarios.clientOutageWithin(cluster, 13_300)).toEqual([]);
+      expectOutageWithin(cluster, 13_300);
     },
   );
 });

@@ -1,5 +1,6 @@
 /** Nodes that are permanently off count neither as witnesses of a failure nor as watchers of a holder. */
 import { describe, expect, test } from "@jest/globals";
+import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../random/faults.ts";
 import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
@@ -96,6 +97,17 @@ describe("a node that died long ago", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
+  test("is not assigned as a watcher, so failover is fast even if all of the holder's watchers are dead", () => {
+    const { cluster, holder, others } = settledCluster({ nodes: 6 });
+    const peersOf = (node: string) => cluster.names.filter((name) => name !== node);
+    const watchers = others.filter((node) => nodesWatchedBy(node, peersOf(node)).has(holder));
+    dieLongAgo(cluster, watchers);
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(12_000);
+    expect(cluster.invariants.longestGapMs).toBeLessThan(500);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
   test.each([1, 2, 3])("does not delay failover even if three of five nodes are dead (seed %i)", (seed) => {
     const { cluster, holder, others } = settledCluster({ seed, nodes: 5, addresses: 2 });
     dieLongAgo(cluster, others.slice(0, 3));
@@ -153,6 +165,14 @@ describe("in a partition with API access and some nodes off, the two sides never
       expect([split, takers.size <= 1]).toEqual([split, true]);
       expect(cluster.invariants.violations).toEqual([]);
     }
+  });
+
+  test("with two live nodes on each side and no gateway, neither side takes over", () => {
+    const { cluster } = settledCluster({ nodes: 6, addresses: 6, gateway: false });
+    dieLongAgo(cluster, cluster.names.slice(4));
+    for (const node of cluster.names.slice(0, 2)) cluster.network.sides.set(node, 1);
+    cluster.run(15_000);
+    expect(cluster.moves).toEqual([]);
   });
 
   test("with a node on each side whose kernel replies but whose speaker is dead", () => {

@@ -6,7 +6,7 @@ import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { injectFault } from "../random/faults.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster, vipOf } from "./fixtures.ts";
 
 /** The holder dies and is replaced. The node then returns, and etcd is restored to before the move. */
 function afterAMove() {
@@ -117,9 +117,13 @@ describe("watches that stay open but deliver nothing", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  test("half-open connections are closed when a Lease renewal times out", () => {
+  test.each([
+    ["keeps", false],
+    ["forgets", true],
+  ])("connections are closed when a Lease renewal times out, and a router %s them", (_, isForgotten) => {
     const { cluster, holder } = settledCluster();
     injectFault(cluster, "cut-off", holder, 8_000);
+    if (isForgotten) cluster.api.loseConnections(holder);
     cluster.run(100);
     cluster.api.putNode(holder, { ...cluster.api.nodes.get(holder), outOfService: true } as never);
     cluster.run(8_000);
@@ -206,5 +210,24 @@ test("without the API server, the new holder announces to the resumed machine an
   cluster.network.delayMsMax = 0;
   injectFault(cluster, "api-down", holder, 1);
   cluster.run(FOR_LONG_MS / 50);
+  expect(allViolations(cluster)).toEqual([]);
+});
+
+test("a standby whose watches are stalled reads the record again after its write is rejected", () => {
+  const { cluster, holder, others } = settledCluster({ nodes: 2, addresses: 12 });
+  const vip = vipOf(cluster);
+  cluster.api.stallWatches(others[0] ?? "");
+  cluster.api.putVip({ ...vip, holder: { ...vip.holder, epoch: vip.holder.epoch + 1, reason: "taken-back" } });
+  cluster.run(10);
+  cluster.network.unanswered.add(`${holder} ${ADDRESS}`);
+  cluster.run(10_000);
+  expect(cluster.invariants.longestGapMs).toBeLessThan(5_500);
+});
+
+test("a single node without a router keeps announcing through a two-minute API outage", () => {
+  const { cluster, holder } = settledCluster({ nodes: 1, addresses: 3, gateway: false });
+  injectFault(cluster, "api-down", holder, 120_000);
+  cluster.run(150_000);
+  expect(cluster.invariants.longestGapMs).toBe(0);
   expect(allViolations(cluster)).toEqual([]);
 });

@@ -82,17 +82,20 @@ describe("basic scenarios", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
   });
 
-  test("a holder without API access keeps the address until its Node is NotReady, then withdraws for the new holder", () => {
-    const { cluster, holder } = settledCluster();
-    cluster.setApiReachable(holder, false);
-    cluster.run(35_000);
-    expect(cluster.holder(ADDRESS)).toBe(holder);
-    cluster.run(25_000);
-    expect(cluster.holder(ADDRESS)).not.toBe(holder);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
-    expect(cluster.invariants.longestOverlapMs).toBeLessThan(400);
-    expectNoViolations(cluster);
-  });
+  test.each([1, 2, 3, 4])(
+    "a holder without API access keeps the address until its Node is NotReady, then withdraws (seed %i)",
+    (seed) => {
+      const { cluster, holder } = settledCluster({ seed });
+      cluster.setApiReachable(holder, false);
+      cluster.run(35_000);
+      expect(cluster.holder(ADDRESS)).toBe(holder);
+      cluster.run(25_000);
+      expect(cluster.holder(ADDRESS)).not.toBe(holder);
+      expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
+      expect(cluster.invariants.longestOverlapMs).toBeLessThan(400);
+      expectNoViolations(cluster);
+    },
+  );
 
   test("a restarted container reclaims its node's addresses with a new epoch", () => {
     const { cluster, holder } = settledCluster();
@@ -319,5 +322,6 @@ describe("basic scenarios", () => {
     const before = versions();
     cluster.run(60_000);
     expect(versions()).toEqual(before);
+    expectNoViolations(cluster);
   });
 });

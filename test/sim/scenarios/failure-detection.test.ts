@@ -4,6 +4,7 @@ import { longTest } from "../../long-test.ts";
 import { injectFault } from "../random/faults.ts";
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 import { macOf } from "../world/objects.ts";
+import { measureProbeRate } from "./fixtures.ts";
 
 const ADDRESS = "10.0.0.100";
 
@@ -53,6 +54,19 @@ describe("a node that dies", () => {
       expectNoViolations(cluster);
     },
   );
+
+  test("is replaced just as fast after two earlier failovers of its address", () => {
+    // More than half of the segment must still be alive for the third take-over.
+    const { cluster } = settledCluster({ nodes: 7, drift: 0.02 });
+    cluster.resetOutages();
+    for (let death = 0; death < 3; death++) {
+      injectFault(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
+      cluster.run(3_000);
+    }
+    // At the third death, dead nodes may rank first, and each adds 100 ms (540 ms in the worst of sixty seeds).
+    expect(cluster.longestOutageMs).toBeLessThan(600);
+    expectNoViolations(cluster);
+  });
 
   test("must also miss a Lease renewal if there are two nodes and no gateway", () => {
     const { cluster, holder } = settledCluster({ nodes: 2, gateway: false });
@@ -149,6 +163,15 @@ describe("an unresponsive speaker on a live node", () => {
     cluster.run(5_000);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-speaker-silent"]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(3_000);
+    expectNoViolations(cluster);
+  });
+
+  test("is replaced in time if its replacement pod finds the Lease of a pod that no longer exists", () => {
+    const { cluster, holder } = settledCluster({ drift: 0.02 });
+    cluster.run(5_000);
+    cluster.kill(holder);
+    cluster.heal();
+    cluster.run(30_000);
     expectNoViolations(cluster);
   });
 
@@ -268,15 +291,9 @@ longTest("20 % frame loss moves nothing in five minutes", () => {
 
 longTest("with nine nodes, each sends and receives about thirty probes a second", () => {
   const { cluster } = settledCluster({ nodes: 9, addresses: 60 });
-  const asked = new Map<string, number>();
-  const ask = cluster.network.sendDetectorProbe.bind(cluster.network);
-  cluster.network.sendDetectorProbe = (from, probe, arrive) => {
-    asked.set(from, (asked.get(from) ?? 0) + 1);
-    asked.set(`to ${probe.mac}`, (asked.get(`to ${probe.mac}`) ?? 0) + 1);
-    ask(from, probe, arrive);
-  };
-  cluster.run(60_000);
+  const rate = measureProbeRate(cluster, 60_000);
+  expect(rate).toBeGreaterThan(25);
   // Thirty for watching, plus three keepalives for the eight peers and the gateway.
-  for (const [who, count] of asked) expect([who, count / 60 <= 33.5]).toEqual([who, true]);
+  expect(rate).toBeLessThanOrEqual(33.5);
   expect(cluster.moves).toEqual([]);
 });

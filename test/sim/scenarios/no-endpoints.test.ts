@@ -137,3 +137,15 @@ describe("after a period without endpoints", () => {
     expect([cluster.moves, allViolations(cluster)]).toEqual([[], []]);
   });
 });
+
+test("an address is withdrawn while the only pod restarts, and then announced by the same holder", () => {
+  const { cluster, holder } = settledCluster();
+  scale(cluster, []);
+  cluster.run(1_000);
+  expect(announcers(cluster, ADDRESS)).toEqual([]);
+  cluster.run(5_000);
+  scale(cluster, [holder]);
+  cluster.run(1_000);
+  expect(cluster.moves).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
+});

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import type { Mutation } from "../mutation/mutation.ts";
+import { IGNORES_BROKEN_PATHS, type Mutation } from "../mutation/mutation.ts";
 import { injectFault } from "../random/faults.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
@@ -36,9 +36,6 @@ function withApi(inject: FaultInjector): FaultInjector {
     };
   };
 }
-
-/** The baseline, meant to disable broken path tracking. */
-const BASELINE: Mutation = { state: (state) => ({ ...state, brokenPaths: new Map() }) };
 
 interface Options {
   readonly seed: number;
@@ -73,13 +70,27 @@ describe.each([
   ["partitioned and healed, losing API access too", withApi(SPLIT)],
   ["paused and resumed", PAUSE],
 ])("%s, then the new holder dies", (_, inject) => {
-  test.each(EVERY)("failover is as fast as the baseline (seed %i, %i nodes)", (seed, nodes) => {
+  test.each(EVERY)("failover is as fast as without broken path tracking (seed %i, %i nodes)", (seed, nodes) => {
     const gapMs = measureGap(inject, { seed, nodes }, 4_000);
-    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes, mutation: BASELINE }, 4_000) + 50);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes, mutation: IGNORES_BROKEN_PATHS }, 4_000) + 50);
   });
 
   test.each(SEEDS)("failover is just as fast with two nodes and a gateway (seed %i)", (seed) => {
     const gapMs = measureGap(inject, { seed, nodes: 2 }, 4_000);
-    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes: 2, mutation: BASELINE }, 4_000) + 50);
+    expect(gapMs).toBeLessThan(measureGap(inject, { seed, nodes: 2, mutation: IGNORES_BROKEN_PATHS }, 4_000) + 50);
   });
+});
+
+test("one of two nodes that was briefly unplugged, losing API access too, replaces the new holder within 500 ms", () => {
+  expect(measureGap(withApi(CABLE), { seed: 1, nodes: 2 }, 4_500)).toBeLessThan(500);
+});
+
+test("a node that returns five seconds after a power loss does not reclaim its addresses", () => {
+  const { cluster, holder } = settledCluster({ addresses: 4 });
+  injectFault(cluster, "power", holder, 5_000);
+  cluster.run(4_000);
+  cluster.moves.length = 0;
+  cluster.run(40_000);
+  expect(cluster.moves).toEqual([]);
+  expect(allViolations(cluster)).toEqual([]);
 });

@@ -5,24 +5,96 @@
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
-import { NO_MUTATION } from "../mutation/mutation.ts";
-import { shutDownWithManyAddresses, shutdownWithSlowApi } from "../mutation/scenarios/shutdown.ts";
 import { injectFault } from "../random/faults.ts";
+import type { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, allViolations, clusterWithOneHolder, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
+import {
+  ADDRESS,
+  allViolations,
+  clusterWithOneHolder,
+  crossAnnouncements,
+  FOR_LONG_MS,
+  heldBy,
+  runUntil,
+  settledCluster,
+} from "./fixtures.ts";
 
 /** Writing this many records, 32 at a time, takes longer than a process has to exit. */
 const SLOW_RECORDS = 300;
 /** More than the hundred addresses that a successor takes over in one batch. */
 const MULTIPLE_BATCHES = 250;
 
+/** One node holds every address and shuts down. Its successors may see that up to 100 ms late. */
+function shutDownWithManyAddresses({ addresses, slowMs }: { addresses: number; slowMs: number }): Cluster {
+  const cluster = clusterWithOneHolder({ seed: 7, watchLagMsMax: 100, addresses });
+  cluster.api.slowMs = slowMs;
+  injectFault(cluster, "sigterm", "n1", FOR_LONG_MS);
+  return cluster;
+}
+
 describe("a node shuts down", () => {
   longTest(
     "hundreds of addresses move without a gap and the process exits in time, although API calls take two seconds",
     () => {
-      expect(shutdownWithSlowApi(NO_MUTATION, SLOW_RECORDS)).toEqual([]);
+      const cluster = shutDownWithManyAddresses({ addresses: SLOW_RECORDS, slowMs: 2_000 });
+      cluster.run(12_000);
+      expect(cluster.isUp("n1")).toBe(false);
+      cluster.run(25_000);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expect(cluster.invariants.longestOverlapMs).toBeLessThan(1_000);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
+
+  test.each([10, 30])(
+    "a third node that saw the successor announce %i addresses waits for its slow writes",
+    (addresses) => {
+      const cluster = shutDownWithManyAddresses({ addresses, slowMs: 2_000 });
+      cluster.run(37_000);
+      expect(cluster.invariants.longestOverlapMs).toBeLessThan(100);
+      expect(allViolations(cluster)).toEqual([]);
+    },
+  );
+
+  // The other nodes see the leaving mark, detect the death and take over while the old holder still announces.
+  test("just after a successor has died, it writes no record, since that would name the dead node", () => {
+    const { cluster, holder, others } = settledCluster({ nodes: 4, addresses: 12 });
+    const held = heldBy(cluster, holder);
+    const writers = new Set<string>();
+    const compareAndSet = cluster.api.compareAndSet.bind(cluster.api);
+    cluster.api.compareAndSet = (name, uid, fromEpoch, resourceVersion, to, by) => {
+      writers.add(by);
+      return compareAndSet(name, uid, fromEpoch, resourceVersion, to, by);
+    };
+    injectFault(cluster, "power", others[0] ?? "", FOR_LONG_MS);
+    cluster.run(50);
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(12_000);
+    expect(writers).not.toContain(holder);
+    expect(held.map((address) => cluster.invariants.gapMsOf(address))).toEqual(held.map(() => 0));
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test.each([0, 3_000])(
+    "the successor continues if the announcements cross and the API server is down for %i ms",
+    (downMs) => {
+      const { cluster, holder } = settledCluster();
+      injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+      crossAnnouncements(cluster, holder);
+      if (downMs > 0) injectFault(cluster, "api-down", holder, downMs);
+      cluster.run(20_000);
+      expect(cluster.invariants.longestGapMs).toBe(0);
+      expect(allViolations(cluster)).toEqual([]);
+    },
+  );
+
+  test("without any successor, it announces until its process exits, although the API server is slow", () => {
+    const { cluster, holder } = settledCluster({ nodes: 1 });
+    cluster.api.slowMs = 2_000;
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    runUntil(cluster, () => cluster.invariants.announcingNodes(ADDRESS).length === 0, 11_000, 10);
+    expect(cluster.isUp(holder)).toBe(false);
+  });
 
   test.each(IS_FULL ? [20, MULTIPLE_BATCHES] : [20])(
     "%i addresses move once each, without a gap and with an overlap of under a second",

@@ -37,6 +37,20 @@ describe("every node has the label", () => {
     expectNoViolations(cluster);
   });
 
+  test("a node that loses the label for only ten seconds at a time gets nothing", () => {
+    const { cluster, holder, others } = settledCluster();
+    label(cluster, [...others, holder]);
+    cluster.run(10_000);
+    const moves = cluster.moves.length;
+    const standby = cluster.names.find((node) => node !== cluster.holder(ADDRESS)) ?? "";
+    for (const excluded of [false, true, false, true]) {
+      label(cluster, [standby], { excluded });
+      cluster.run(10_000);
+    }
+    expect(cluster.moves).toHaveLength(moves);
+    expectNoViolations(cluster);
+  });
+
   test("nothing moves when all nodes get the label at once", () => {
     const { cluster } = settledCluster(5);
     label(cluster, cluster.names);

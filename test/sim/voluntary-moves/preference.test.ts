@@ -183,6 +183,19 @@ describe("the pool prefers a node", () => {
     expectNoViolations(cluster);
   });
 
+  test("a node that is preferred for only ten seconds at a time gets nothing", () => {
+    const { cluster, others } = settledCluster();
+    editPool(cluster, PREFER_EDGE);
+    const before = cluster.moves.length;
+    for (let round = 0; round < 4; round++) {
+      for (const labels of [EDGE, {}]) {
+        cluster.api.putNode(others[0] ?? "", nodeObject({ labels }));
+        cluster.run(10_000);
+      }
+    }
+    expect(cluster.moves).toHaveLength(before);
+  });
+
   test("a preferred node that comes and goes every minute gets the address back at most twice", () => {
     const { cluster, others } = settledCluster();
     const [preferred = ""] = others;

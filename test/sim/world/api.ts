@@ -46,7 +46,7 @@ export interface List {
 export interface ApiOptions {
   readonly latencyMsMax: number;
   readonly watchLagMsMax: number;
-  readonly sabotage: Mutation;
+  readonly mutation: Mutation;
   readonly transcript: Transcript | undefined;
 }
 
@@ -162,10 +162,8 @@ export class SimApi {
     const epoch = vip.holder?.epoch;
     const matches = fromEpoch === undefined ? vip.meta.resourceVersion === resourceVersion : epoch === fromEpoch;
     const legal = epoch === undefined || holder.epoch > epoch;
-    const { ignoresEpoch, omitsFrom } = this.#options.sabotage;
-    if (ignoresEpoch !== true && (!matches || !legal)) return { kind: "refused" };
-    const from = omitsFrom === true ? "" : holder.from;
-    const after = this.putVip({ ...vip, holder: { ...holder, from, since: "" } });
+    if (this.#options.mutation.ignoresEpoch !== true && (!matches || !legal)) return { kind: "refused" };
+    const after = this.putVip({ ...vip, holder: { ...holder, since: "" } });
     this.#onRecord(vip, after, by);
     return { kind: "ok", vip: after };
   }

@@ -36,7 +36,7 @@ export interface ClusterOptions {
   readonly drift?: number;
   /** The speakers probe as they do with markPodsNotReady. Default false. */
   readonly probesAllPeers?: boolean;
-  /** A deliberately broken rule, to check that the simulation detects it. */
+  /** A deliberate bug, to check that the simulation detects it. */
   readonly mutation?: Mutation;
   /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
   readonly recordsTranscript?: boolean;
@@ -101,7 +101,7 @@ export class Cluster {
     this.api = new SimApi(
       this.timeline,
       this.random,
-      { latencyMsMax, watchLagMsMax, sabotage: options.mutation ?? NO_MUTATION, transcript: this.transcript },
+      { latencyMsMax, watchLagMsMax, mutation: options.mutation ?? NO_MUTATION, transcript: this.transcript },
       (before, after, by) => this.invariants.onRecord(before, after, by),
     );
     const slackMs = 3 * watchLagMsMax + 4 * latencyMsMax + 100;

@@ -5,7 +5,6 @@
 import { createDetector, stepDetector } from "../../../speaker/layer2/detector/detector.ts";
 import type { DetectorInput } from "../../../speaker/layer2/detector/types.ts";
 import type { FromWorker } from "../../../speaker/layer2/worker/messages.ts";
-import type { Mutation } from "../mutation/mutation.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Time } from "./timeline.ts";
 
@@ -14,7 +13,6 @@ export interface SimDetectorOptions {
   readonly timeline: Time;
   /** By interface. */
   readonly networks: ReadonlyMap<string, SimNetwork>;
-  readonly mutation: Mutation;
   readonly post: (message: FromWorker) => void;
   readonly onReply: (iface: string, address: string, mac: string, isDetectorReply: boolean) => void;
 }
@@ -28,13 +26,9 @@ export class SimDetector {
     this.#options = options;
   }
 
-  step(original: DetectorInput): void {
-    const { node, timeline, networks, mutation, post, onReply } = this.#options;
-    const mutated = mutation.detectorInput?.(original, this.#detector) ?? original;
-    const input =
-      mutated.type === "plan" ? { ...mutated, plan: mutation.plan?.(mutated.plan) ?? mutated.plan } : mutated;
-    const before = mutation.detector?.(this.#detector) ?? this.#detector;
-    const { state, effects, wakeAt } = stepDetector(before, input, timeline.now);
+  step(input: DetectorInput): void {
+    const { node, timeline, networks, post, onReply } = this.#options;
+    const { state, effects, wakeAt } = stepDetector(this.#detector, input, timeline.now);
     this.#detector = state;
     this.wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
     for (const effect of effects) {
@@ -44,19 +38,7 @@ export class SimDetector {
           .get(probe.interface)
           ?.sendDetectorProbe(node, probe, (mac) => onReply(probe.interface, probe.address, mac, true));
       } else if (effect.type !== "verdict") post(effect);
-      else post({ type: "verdict", ...(mutation.verdict?.(effect.verdict) ?? effect.verdict) });
+      else post({ type: "verdict", ...effect.verdict });
     }
-  }
-
-  /** For a mutation: evaluates timeouts before reading queued frames, as if the worker had never been stopped. */
-  evaluateBeforeReading(): void {
-    this.#detector = { ...this.#detector, dueMs: Number.POSITIVE_INFINITY };
-    this.step({ type: "tick" });
-    const stations = [...this.#detector.targets].map(([key, target]) => {
-      const isMissed = target.burst !== undefined || target.verdict !== undefined;
-      const pending = target.pending.filter(({ isLost }) => !isMissed || !isLost);
-      return [key, { ...target, pending }] as const;
-    });
-    this.#detector = { ...this.#detector, targets: new Map(stations) };
   }
 }

@@ -9,7 +9,6 @@ import type {
   HeartbeatState,
   LeaseCall,
 } from "../../../speaker/lease/heartbeat-types.ts";
-import type { Mutation } from "../mutation/mutation.ts";
 import type { SimApi } from "./api.ts";
 import { speakerLease } from "./objects.ts";
 import type { MachineTime } from "./timeline.ts";
@@ -29,22 +28,15 @@ export class SimHeartbeat {
   readonly #api: SimApi;
   readonly #timeline: MachineTime;
   readonly #hooks: HeartbeatHooks;
-  readonly #mutation: Mutation;
   #wakeSerial = 0;
 
   constructor(
-    options: {
-      readonly node: string;
-      readonly instance: string;
-      readonly seed: number;
-      readonly mutation: Mutation;
-    },
+    options: { readonly node: string; readonly instance: string; readonly seed: number },
     api: SimApi,
     timeline: MachineTime,
     hooks: HeartbeatHooks,
   ) {
     this.#state = initialHeartbeat(options.node, options.instance, options.seed);
-    this.#mutation = options.mutation;
     this.#api = api;
     this.#timeline = timeline;
     this.#hooks = hooks;
@@ -69,17 +61,12 @@ export class SimHeartbeat {
     this.input({ type: "tick" });
   }
 
-  #request(request: number, requested: LeaseCall): void {
+  #request(request: number, call: LeaseCall): void {
     const { node, instance } = this.#state;
-    const omitsLeaving = this.#mutation.omitsLeaving === true && requested.type === "renew";
-    const call = omitsLeaving ? { ...requested, leaving: false } : requested;
     const { wallText } = this.#timeline;
-    this.#api.call<LeaseResponse>(
+    this.#api.call(
       node,
-      () => {
-        if (call.type === "queue" && this.#mutation.omitsNextInstance === true) return { kind: "refused" };
-        return perform(this.#api, node, instance, call, wallText);
-      },
+      () => perform(this.#api, node, instance, call, wallText),
       (response) => this.#hooks.runOrDefer(() => this.input(inputOf(request, response))),
     );
   }

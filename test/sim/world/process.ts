@@ -9,7 +9,7 @@ import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts"
 import type { Link } from "../../../speaker/sockets/link.ts";
 import { checkAnnounceStarts } from "../invariants/announce-start.ts";
 import { checkWithdrawal } from "../invariants/withdrawal.ts";
-import { type Mutation, mutateInputs } from "../mutation/mutation.ts";
+import type { Mutation } from "../mutation/mutation.ts";
 import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
@@ -78,7 +78,7 @@ export class SimProcess {
       ...{ node, timeline, random, networks, mutation, onViolation },
       post: (message) => this.runOrDefer(() => this.#onWorker(message)),
     });
-    this.#heartbeat = new SimHeartbeat({ node, instance, seed: this.#seed(), mutation }, api, timeline, {
+    this.#heartbeat = new SimHeartbeat({ node, instance, seed: this.#seed() }, api, timeline, {
       isRunning: () => !this.dead && !this.frozen,
       runOrDefer: (run) => this.runOrDefer(run),
       onEffect: (effect) => this.#onHeartbeatEvent(effect),
@@ -213,13 +213,15 @@ export class SimProcess {
     if (this.dead || this.frozen) return;
     const { timeline, mutation } = this.#options;
     const { now } = timeline;
-    const before = mutation.state?.(this.state, now) ?? this.state;
+    const before = this.state;
     const inputs = this.#inbox.splice(0);
-    const { state, effects, wakeAt } = stepSpeaker(before, mutateInputs(mutation, inputs, before, now), now);
+    const mutated = inputs.flatMap((input) => mutation.input?.(input, this.node) ?? input);
+    const { state, effects, wakeAt } = stepSpeaker(before, mutated, now);
     this.state = state;
     for (const message of checkAnnounceStarts(before, state, effects, this.worker.received, now))
       this.#options.onViolation(message);
-    for (const effect of mutation.effects?.(effects, state, now) ?? effects) this.#execute(effect);
+    for (const effect of mutation.effect === undefined ? effects : effects.flatMap(mutation.effect))
+      this.#execute(effect);
     checkWithdrawal(this, inputs, before, timeline, this.#options.onViolation);
     if (!this.#heartbeatStarted && state.synced && state.linksLoaded) {
       this.#heartbeatStarted = true;
@@ -303,10 +305,9 @@ export class SimProcess {
 
   /** Mirrors how the real speaker handles heartbeat events. */
   #onHeartbeatEvent(event: HeartbeatEvent): void {
-    const isIgnored = this.#options.mutation.ignoresRenewalOutcome === true;
-    if (event.type === "pulse-lost" && !isIgnored) this.#informers.closeConnections();
+    if (event.type === "pulse-lost") this.#informers.closeConnections();
     for (const input of heartbeatEventToInputs(event)) this.post(input);
     if (event.type === "api-responded" && event.restored) this.#informers.input({ type: "retry-now" });
-    if (event.type === "rollback" && !isIgnored) this.#informers.input({ type: "relist" });
+    if (event.type === "rollback") this.#informers.input({ type: "relist" });
   }
 }

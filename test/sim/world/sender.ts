@@ -22,7 +22,7 @@ export interface SenderOptions {
 }
 
 export class SimSender {
-  #announcer;
+  #announcer = createAnnouncer();
   #prober = createProber();
   #announcerAt = Number.POSITIVE_INFINITY;
   #proberAt = Number.POSITIVE_INFINITY;
@@ -30,7 +30,6 @@ export class SimSender {
 
   constructor(options: SenderOptions) {
     this.#options = options;
-    this.#announcer = createAnnouncer(options.mutation.unpaced === true ? 1_000_000 : undefined);
   }
 
   get wakeAt(): number {

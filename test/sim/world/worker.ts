@@ -5,11 +5,17 @@
 import { Counters } from "../../../speaker/layer2/responder/counters.ts";
 import { AddressTable } from "../../../speaker/layer2/worker/address-table.ts";
 import { ConflictMonitor } from "../../../speaker/layer2/worker/conflict-monitor.ts";
-import { createFence, type FenceEffect, type FenceInput, mayReply } from "../../../speaker/layer2/worker/fence.ts";
+import {
+  createFence,
+  type FenceEffect,
+  type FenceInput,
+  mayReply,
+  stepFence,
+} from "../../../speaker/layer2/worker/fence.ts";
 import type { ToWorker } from "../../../speaker/layer2/worker/messages.ts";
 import { ObservedAnnouncements } from "../../../speaker/layer2/worker/observed-announcements.ts";
 import { ReceivedFrames } from "../invariants/announce-start.ts";
-import { stepMutatedFence } from "../mutation/mutation.ts";
+import type { Mutation } from "../mutation/mutation.ts";
 import { SimDetector, type SimDetectorOptions } from "./detector.ts";
 import { type ClaimFrame, type Frame, FrameQueue, NO_REQUESTER, type Requester, replyToAll } from "./frame.ts";
 import type { SimNetwork } from "./network.ts";
@@ -21,6 +27,7 @@ const IDLE_MS = 500;
 
 export interface WorkerOptions extends Omit<SimDetectorOptions, "onReply"> {
   readonly random: () => number;
+  readonly mutation: Mutation;
   readonly onViolation: (message: string) => void;
 }
 
@@ -86,13 +93,10 @@ export class SimWorker {
 
   thaw(): void {
     if (!this.#frozen || this.#dead) return;
-    const { mutation, timeline } = this.#options;
+    const { mutation } = this.#options;
     // The fence has not been checked yet, and the real worker replies to nothing before that.
     if (mutation.repliesToBacklog === true) replyToAll(this.#queue.frames, (address) => this.#held.has(address));
     this.#frozen = false;
-    // A short stop does not fence the worker, which must read the queued frames before it evaluates timeouts.
-    if (mutation.evaluatesBeforeReading === true && timeline.now - this.#fence.loopAt <= 150)
-      this.#detector.evaluateBeforeReading();
     this.#step({ type: "turn" });
     for (const frame of this.#queue.take().frames) this.#read(frame);
     while (this.#messages.length > 0) this.#readMessage();
@@ -165,8 +169,7 @@ export class SimWorker {
   }
 
   #step(input: FenceInput): void {
-    const { mutation, timeline } = this.#options;
-    const { state, effects } = stepMutatedFence(mutation, this.#fence, input, timeline.now);
+    const { state, effects } = stepFence(this.#fence, input, this.#options.timeline.now);
     this.#fence = state;
     for (const effect of effects) this.#onFence(effect);
   }
@@ -288,11 +291,10 @@ export class SimWorker {
    * fenced.
    */
   #runTimers(): void {
-    const { timeline, mutation } = this.#options;
+    const { timeline } = this.#options;
     const { now } = timeline;
     const isRunning = mayReply(this.#fence);
     if (isRunning && now >= this.#detector.wakeAt) this.#detector.step({ type: "tick" });
-    if (mutation.waitsForMain === true) this.#conflicts.onMainThreadAlive();
     if (this.#conflicts.tick(now)) this.#cancelUnheldAnnouncements();
     this.#sender.tick();
     const detectorAt = isRunning ? this.#detector.wakeAt : Number.POSITIVE_INFINITY;
