@@ -1,21 +1,12 @@
-/**
- * `make bench ONLY=…` measures all figures (named measurements), the one with that name, or those with that prefix. It
- * prints one JSON object per line on standard output, and progress on standard error.
- *
- * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `dead-node/`, `connections/`, BGP and `versus/` figures have
- * their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
- */
-import { Berth } from "../e2e/berth.ts";
-import { startLab } from "../lab/lab.ts";
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
 import { connectionsNames, measureConnections } from "./connections/measure.ts";
 import { deadNodeNames, measureDeadNodeRows } from "./dead-node/measure.ts";
-import { failoverFigures } from "./failover.ts";
-import { type Figure, formatFigure, namesFor } from "./figures.ts";
+import { type Figure, formatFigure, namesFor, printFigures } from "./figures.ts";
+import { inNewLab } from "./fixture.ts";
+import { failoverFigures } from "./matrix/measure.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
@@ -78,19 +69,12 @@ async function main(only: string): Promise<void> {
 
 async function measureInLab(wanted: readonly Figure[], wantsStart: boolean): Promise<void> {
   const startedAt = performance.now();
-  const lab = await startLab();
-  try {
+  await inNewLab(async (berth) => {
     const startedS = (performance.now() - startedAt) / 1000;
     if (wantsStart) console.log(formatFigure({ name: START, unit: "s", samples: [startedS] }));
-    const berth = new Berth(lab);
     await berth.install();
-    for (const figure of wanted) {
-      console.error(`bench: ${figure.name}`);
-      console.log(formatFigure({ name: figure.name, unit: figure.unit, ...(await figure.measure(berth)) }));
-    }
-  } finally {
-    await lab.stop();
-  }
+    await printFigures(wanted, berth);
+  });
 }
 
 await main(process.argv[2] ?? "");

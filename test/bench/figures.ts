@@ -6,10 +6,10 @@ export interface Measurement {
   readonly also?: Readonly<Record<string, number>>;
 }
 
-export interface Figure {
+export interface Figure<Fixture = Berth> {
   readonly name: string;
   readonly unit: string;
-  measure(berth: Berth): Promise<Measurement>;
+  measure(fixture: Fixture): Promise<Measurement>;
 }
 
 /** Returns the figures that `ONLY=` selects: the one with exactly that name, or else all with that prefix. */
@@ -26,6 +26,10 @@ export function percentile(samples: readonly number[], share: number): number {
 /** Returns the nearest-rank median, like `percentile`, or NaN without items. */
 export function medianOf<T>(items: readonly T[], of: (item: T) => number): number {
   return percentile(items.map(of), 0.5);
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
 }
 
 /** Rounds to one decimal place. */
@@ -54,11 +58,19 @@ export function formatFigure({
   });
 }
 
+/** Measures the figures one after another, and prints a line for each. */
+export async function printFigures<Fixture>(figures: readonly Figure<Fixture>[], fixture: Fixture): Promise<void> {
+  for (const { name, unit, measure } of figures) {
+    console.error(`bench: ${name}`);
+    console.log(formatFigure({ name, unit, ...(await measure(fixture)) }));
+  }
+}
+
 /** Returns how often to measure a figure: BERTH_BENCH_RUNS, or else the figure's default. */
 export function runs(usual: number): number {
-  const asked = process.env["BERTH_BENCH_RUNS"];
-  if (asked === undefined) return usual;
-  if (!/^[1-9]\d{0,3}$/.test(asked))
-    throw new Error(`invalid BERTH_BENCH_RUNS "${asked}". Expected a number from 1 to 9999`);
-  return Number(asked);
+  const requested = process.env["BERTH_BENCH_RUNS"];
+  if (requested === undefined) return usual;
+  if (!/^[1-9]\d{0,3}$/.test(requested))
+    throw new Error(`invalid BERTH_BENCH_RUNS "${requested}". Expected a number from 1 to 9999`);
+  return Number(requested);
 }

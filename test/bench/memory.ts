@@ -1,32 +1,11 @@
-/**
- * `memory/…`: the memory use of the shipped programs in the lab. The worker thread with koffi takes 9 of a speaker's 28
- * MiB, but without it no replies would be sent while the main thread collects garbage.
- *
- * These options were tried and rejected, because they save little or cost CPU time: --lite-mode, --jitless, --max-opt=0,
- * --no-maglev, --v8-pool-size, --single-threaded-gc, --no-memory-pool, --managed-zone-memory, --heap-growing-percent,
- * --flush-code-based-on-time, --initial-old-space-size, more malloc settings, and a manual collection after start-up.
- * To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
- */
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { type Figure, type Measurement, percentile, tenths } from "./figures.ts";
+import { memoryOfProcess } from "./processes.ts";
 import { createUnannouncedServices, deleteUnannouncedServices } from "./unannounced-services.ts";
 
 /** Long enough for the first collections after the start. */
 const SETTLE_MS = 60_000;
-
-function mebibytes(rollup: string, field: string): number {
-  const kibibytes = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(rollup)?.[1];
-  if (kibibytes === undefined) throw new Error(`smaps_rollup has no field ${field}`);
-  return Number(kibibytes) / 1024;
-}
-
-/** Resident and anonymous memory of a process in MiB, proc_pid_smaps(5). */
-export function memoryOfProcess(pid: number): { readonly rss: number; readonly anon: number } {
-  const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
-  return { rss: mebibytes(rollup, "Rss"), anon: mebibytes(rollup, "Anonymous") };
-}
 
 /**
  * Measures the resident and anonymous memory of a component's processes, in the shipped image with the manifest's

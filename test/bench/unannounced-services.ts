@@ -4,7 +4,7 @@ import type { Berth } from "../e2e/berth.ts";
 import { namespace, pool } from "../e2e/manifests.ts";
 import { type Figure, percentile, runs, tenths } from "./figures.ts";
 
-const NAME = "bench-silent";
+const NAME = "bench-unannounced";
 const APPLIED_AT_ONCE = 250;
 /** Keeps the conditions and events of their creation out of the measurement of their deletion. */
 const SETTLE_MS = 5_000;
@@ -21,16 +21,17 @@ function unannouncedService(name: string, spec: object): object {
 }
 
 async function create(berth: Berth, count: number, spec: object): Promise<void> {
-  const nobody = { nodeSelector: { matchLabels: { "berth.dev/bench": "nobody" } } };
-  await berth.apply(namespace(NAME), pool(NAME, ["10.250.0.0/20"], { autoAssign: false, l2: nobody }));
+  const noNode = { nodeSelector: { matchLabels: { "berth.dev/bench": "none" } } };
+  await berth.apply(namespace(NAME), pool(NAME, ["10.250.0.0/20"], { autoAssign: false, l2: noNode }));
   const services = Array.from({ length: count }, (_, index) => unannouncedService(`s${index}`, spec));
   for (let first = 0; first < count; first += APPLIED_AT_ONCE)
     await berth.apply(...services.slice(first, first + APPLIED_AT_ONCE));
 }
 
-async function untilGiven(berth: Berth, count: number): Promise<void> {
-  const given = async () => (await berth.vips()).filter(({ spec }) => spec.address.startsWith("10.250.")).length;
-  const probe = async () => (await given()) === count;
+async function untilAllocated(berth: Berth, count: number): Promise<void> {
+  const countAllocated = async () =>
+    (await berth.vips()).filter(({ spec }) => spec.address.startsWith("10.250.")).length;
+  const probe = async () => (await countAllocated()) === count;
   await berth.lab.waitUntil(`${count} addresses`, probe, { timeoutMs: 120_000, everyMs: 1_000 });
 }
 
@@ -41,7 +42,7 @@ export async function createUnannouncedServices(
   spec: object = { selector: { app: "none" } },
 ): Promise<void> {
   await create(berth, count, spec);
-  await untilGiven(berth, count);
+  await untilAllocated(berth, count);
 }
 
 /** Returns the seconds until their namespace is gone and their addresses are released. */
@@ -49,7 +50,7 @@ export async function deleteUnannouncedServices(berth: Berth): Promise<number> {
   await sleep(SETTLE_MS);
   const startedAt = performance.now();
   await berth.deleteNamespaceAndWait(NAME);
-  await untilGiven(berth, 0);
+  await untilAllocated(berth, 0);
   const seconds = (performance.now() - startedAt) / 1_000;
   await berth.kubectl("delete", "ippool", NAME);
   return seconds;
@@ -62,7 +63,7 @@ export const deleteFigure: Figure = {
   async measure(berth) {
     const [samples, ideal]: [number[], number[]] = [[], []];
     for (let round = 0; round < runs(5); round += 1) {
-      await create(berth, 500, { loadBalancerClass: "example.com/nobody" });
+      await create(berth, 500, { loadBalancerClass: "example.com/none" });
       ideal.push(await deleteUnannouncedServices(berth));
       await createUnannouncedServices(berth, 500, {});
       samples.push(await deleteUnannouncedServices(berth));

@@ -1,12 +1,12 @@
 /** The nodes announce a Service to a router, a client behind it connects, and a failed node leaves the route. */
 import { existsSync } from "node:fs";
-import { ROUTER_CONFIGS, ROUTER_HOSTS } from "../bench/bgp/routers.ts";
+import { ROUTER_CONFIGS } from "../bench/bgp/routers.ts";
 import { type Berth, target } from "../e2e/berth.ts";
 import { example, service } from "../e2e/manifests.ts";
 import { Router } from "../lab/addons/routers.ts";
 import { logPath } from "../lab/host/programs.ts";
 import type { Lab } from "../lab/lab.ts";
-import { createRemoteSegment, remoteNamespace } from "../lab/network/remote-segment.ts";
+import { createRemoteSegment, ROUTER_HOSTS, remoteNamespace } from "../lab/network/remote-segment.ts";
 import { dataDir } from "../lab/paths.ts";
 import { curl, heading, log, show, suggestCommands } from "./common.ts";
 import { runPodsOnOtherNodes } from "./pods.ts";

@@ -1,9 +1,10 @@
 /** Tests planned changes under BGP: edits of Services, pools, peers and nodes, and updates without graceful restart. */
 import { beforeAll, beforeEach, expect, test } from "@jest/globals";
 import type { RouterKind } from "../lab/addons/routers.ts";
+import { ROUTER_HOSTS } from "../lab/network/remote-segment.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, ROUTER_HOSTS, useBgpNetwork } from "./bgp-network.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
 import { useTenant } from "./fixture.ts";
 import { backend, bgpPeer, LINGER_S, onNodes, pool, service } from "./manifests.ts";
 

@@ -7,14 +7,13 @@ import { loadAll } from "js-yaml";
 import { readPage } from "../docs/tables.ts";
 import { type ForwardingRouterKind, Router } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
-import { createRemoteSegment, removeRemoteSegment } from "../lab/network/remote-segment.ts";
+import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../lab/network/remote-segment.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { type Berth, target } from "./berth.ts";
 import type { TenantFixture } from "./fixture.ts";
 import { bgpPeer, withLabSubnets } from "./manifests.ts";
 
 export const ALL_NODES = ["n1", "n2", "n3"] as const;
-export const ROUTER_HOSTS = { frr: "cp", bird: "c2" } as const;
 
 /** The page's code block in a language, with the lab's subnets. */
 export function documented(language: "yaml" | "frr" | "bird" | "sh"): string {

@@ -2,8 +2,9 @@
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { chartPath } from "../lab/addons/helm.ts";
 import type { Router } from "../lab/addons/routers.ts";
+import { ROUTER_HOSTS } from "../lab/network/remote-segment.ts";
 import { berthNamespace } from "./berth.ts";
-import { ALL_NODES, ROUTER_HOSTS, startRouter } from "./bgp-network.ts";
+import { ALL_NODES, startRouter } from "./bgp-network.ts";
 import { useHelmRelease } from "./helm-release.ts";
 import { bgpPeer } from "./manifests.ts";
 

@@ -133,6 +133,11 @@ export function onNodes(...values: readonly string[]): object {
   return { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values }] };
 }
 
+/** Returns a pool's `l2` block that allows only this node, or any node if undefined. */
+export function onlyOn(node: string | undefined): object {
+  return node === undefined ? {} : { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } };
+}
+
 export function namespace(name: string): object {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name } };
 }

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { cleanUpDeadNodeRows, runDeadNodeRow } from "../bench/dead-node/fixture.ts";
 import { deadNodeRows, formatResult, missedLimits } from "../bench/dead-node/rows.ts";
-import { measureMass } from "../bench/mass.ts";
 import { MatrixFixture } from "../bench/matrix/fixture.ts";
 import { violatedGuarantees, worstOf } from "../bench/matrix/guarantees.ts";
+import { measureMass } from "../bench/matrix/mass.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
 import { useBerth } from "./fixture.ts";
@@ -37,11 +37,11 @@ function describeMatrix(): void {
     if (row === undefined) throw new Error(`the matrix has no row ${name}`);
     const result = await runRow(fixture, row);
     const { outageMs, lost, cut, udpMs } = worstOf(result);
-    const also = Object.entries(result.seen).map(([what, value]) => `, ${what} ${Math.round(value)}`);
+    const also = Object.entries(result.observations).map(([what, value]) => `, ${what} ${Math.round(value)}`);
     console.log(
       `${name}: ${Math.round(outageMs)} ms (UDP ${Math.round(udpMs)}), ${lost} lost, ${cut} cut, ${result.moved.length} moved, ${result.verdicts} verdicts${also.join("")}`,
     );
-    expect(violatedGuarantees(row.promised, result)).toEqual([]);
+    expect(violatedGuarantees(row.guarantees, result)).toEqual([]);
   }
 
   async function tryMass(): Promise<void> {

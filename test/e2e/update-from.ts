@@ -2,11 +2,10 @@
 import { readFile } from "node:fs/promises";
 import { beforeAll, expect, test } from "@jest/globals";
 import { imageName } from "../../scripts/image/names.ts";
-import { onlyOn } from "../bench/matrix/fixture.ts";
 import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
 import { type Berth, berthNamespace, target } from "./berth.ts";
 import { useTenantWithoutBerth } from "./fixture.ts";
-import { backend, pool, service } from "./manifests.ts";
+import { backend, onlyOn, pool, service } from "./manifests.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Creates the pool, which is named like the namespace, and its Services. Returns their addresses once they work. */

@@ -19,7 +19,7 @@ export async function measureEndpoint(fixture: BgpFixture): Promise<Measurement>
   await fixture.setPeers({});
   const createdAt = Date.now();
   await fixture.createPodlessService("flip");
-  const addresses = (await fixture.berth.addresses("flip", fixture.product.families.length)).slice(0, 1);
+  const addresses = (await fixture.berth.addresses("flip", fixture.product.bgpFamilies.length)).slice(0, 1);
   await fixture.timeRoutes(addresses, createdAt, ({ nextHops }) => nextHops.length > 0);
   const setReady = async (ready: boolean) => {
     // Lets the other nodes' updates arrive, and varies the phase of the routers' timers.

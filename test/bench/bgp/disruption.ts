@@ -4,9 +4,8 @@ import { DRAINED_ANNOTATION } from "../../../lib/model/node.ts";
 import { target } from "../../e2e/berth.ts";
 import { service } from "../../e2e/manifests.ts";
 import { failuresOf } from "../../lab/network/spawned.ts";
-import { type Measurement, runs } from "../figures.ts";
-import { type BgpFixture, nextHopOf, type PeerSpec } from "./fixture.ts";
-import { POOL } from "./products.ts";
+import { type Measurement, runs, sum } from "../figures.ts";
+import { type BgpFixture, nextHopOf, type PeerSpec, POOL } from "./fixture.ts";
 import { longestMissingMs } from "./route-changes.ts";
 
 type Change = (fixture: BgpFixture) => Promise<void>;
@@ -15,8 +14,6 @@ type Change = (fixture: BgpFixture) => Promise<void>;
 const STREAMS = 4;
 /** How long to wait for effects that a change should not have. */
 const QUIET_MS = 1_000;
-
-const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
 
 async function observe(fixture: BgpFixture, addresses: readonly string[], change: Change) {
   const { lab, routers } = fixture;
@@ -82,13 +79,9 @@ export async function drainEachNode(fixture: BgpFixture): Promise<void> {
 }
 
 export async function updateSpeakers(fixture: BgpFixture): Promise<void> {
-  const { namespace, daemonSet } = fixture.product.speakers;
-  await fixture.berth.kubectl("-n", namespace, "rollout", "restart", `daemonset/${daemonSet}`);
+  const { namespace, speakerDaemonSet } = fixture.product;
+  await fixture.berth.kubectl("-n", namespace, "rollout", "restart", `daemonset/${speakerDaemonSet}`);
   await fixture.untilSpeakersReplaced();
-}
-
-function patchSpec({ berth }: BgpFixture, object: string, spec: object): Promise<string> {
-  return berth.kubectl("patch", object, "--type=merge", "-p", JSON.stringify({ spec }));
 }
 
 async function untilFrrShows({ lab, routers: [frr] }: BgpFixture, command: string, text: string): Promise<void> {
@@ -98,9 +91,9 @@ async function untilFrrShows({ lab, routers: [frr] }: BgpFixture, command: strin
 /** Adds a community to the pool's routes, and removes it. */
 export async function editCommunities(fixture: BgpFixture): Promise<void> {
   const [address] = await fixture.web();
-  await patchSpec(fixture, `ippool/${POOL}`, { bgp: { routes: [{ communities: ["64512:100"] }] } });
+  await fixture.berth.patchSpec(`ippool/${POOL}`, { bgp: { routes: [{ communities: ["64512:100"] }] } });
   await untilFrrShows(fixture, `show bgp ipv4 unicast ${address}`, "Community: 64512:100");
-  await patchSpec(fixture, `ippool/${POOL}`, { bgp: { routes: null } });
+  await fixture.berth.patchSpec(`ippool/${POOL}`, { bgp: { routes: null } });
 }
 
 /** Creates another Service, and deletes it. */
@@ -116,7 +109,7 @@ export async function editOtherPeer(fixture: BgpFixture): Promise<void> {
   const [, { router: bird }] = fixture.routers;
   for (const sourceInterface of ["eth0", null]) {
     const drops = bird.sessionDrops + fixture.lab.nodes.length;
-    await patchSpec(fixture, "bgpp/bird", { sourceInterface });
+    await fixture.berth.patchSpec("bgpp/bird", { sourceInterface });
     await fixture.lab.waitUntil("BIRD's sessions to be reset", () => bird.sessionDrops >= drops, {
       timeoutMs: 90_000,
     });

@@ -3,12 +3,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { Berth } from "../../e2e/berth.ts";
 import { backend, service } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { ROUTER_HOSTS } from "../../lab/network/remote-segment.ts";
 import type { LabNode } from "../../lab/plan.ts";
-import type { Connection } from "../burst/connection.ts";
+import type { ApiClient } from "../api-client.ts";
 import { type Measurement, medianOf, tenths } from "../figures.ts";
-import type { Product } from "./products.ts";
+import type { Product } from "../products.ts";
+import { podsOf } from "../products.ts";
 import type { RouteChange } from "./route-changes.ts";
-import { type MonitoredRouter, ROUTER_HOSTS } from "./routers.ts";
+import type { MonitoredRouter } from "./routers.ts";
 
 /** Fields of the BGPPeers besides the routers' addresses and the AS numbers. */
 export interface PeerSpec {
@@ -16,11 +18,8 @@ export interface PeerSpec {
   readonly bfd?: { readonly intervalMs?: number };
 }
 
-export interface BgpFigure {
-  readonly name: string;
-  readonly unit: string;
-  measure(fixture: BgpFixture): Promise<Measurement>;
-}
+export const POOL = "routed";
+const RANGES = { IPv4: "10.50.0.1-10.50.7.254", IPv6: "fd00:50::1-fd00:50::7ff" } as const;
 
 export const MANY_ROUTES = 1_000;
 export const SLICES_PATH = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
@@ -34,6 +33,13 @@ export function nextHopOf(node: LabNode, address: string): string {
   return address.includes(":") ? node.ipv6 : node.ipv4;
 }
 
+/** Installs the product with a BGP pool, but without peers. */
+export function installWithBgpPool(berth: Berth, product: Product): Promise<void> {
+  return product.install(berth, [
+    { name: POOL, addresses: product.bgpFamilies.map((family) => RANGES[family]), isBgp: true },
+  ]);
+}
+
 /** Each run has a time for FRR and one for BIRD. Its sample is the longer one. */
 export function slowerRouter(runs: readonly (readonly number[])[]): Measurement {
   const median = (router: number) => tenths(medianOf(runs, (times) => times[router] ?? Number.NaN));
@@ -44,13 +50,13 @@ export class BgpFixture {
   readonly berth: Berth;
   readonly lab: Lab;
   readonly product: Product;
-  readonly api: Connection;
+  readonly api: ApiClient;
   readonly routers: readonly [frr: MonitoredRouter, bird: MonitoredRouter];
   #peers: PeerSpec | undefined;
   #web: readonly string[] = [];
   #many: readonly string[] = [];
 
-  constructor(berth: Berth, product: Product, api: Connection, routers: BgpFixture["routers"]) {
+  constructor(berth: Berth, product: Product, api: ApiClient, routers: BgpFixture["routers"]) {
     this.berth = berth;
     this.lab = berth.lab;
     this.product = product;
@@ -66,7 +72,7 @@ export class BgpFixture {
       this.#peers = undefined;
       await this.untilConverged();
       const peers = Object.entries(ROUTER_HOSTS).map(([name, host]) =>
-        this.product.peer(name, this.lab.host(host).ipv4, spec ?? {}),
+        this.product.bgpPeer(name, this.lab.host(host).ipv4, spec ?? {}),
       );
       if (spec !== undefined) await this.berth.apply(...peers);
       this.#peers = spec;
@@ -101,18 +107,16 @@ export class BgpFixture {
 
   /** Waits until the speakers' DaemonSet is rolled out and its old pods are gone. */
   async untilSpeakersReplaced(): Promise<void> {
-    const { namespace, daemonSet, selector } = this.product.speakers;
-    await this.berth.kubectl("-n", namespace, "rollout", "status", `daemonset/${daemonSet}`, "--timeout=180s");
-    const path = `/api/v1/namespaces/${namespace}/pods?labelSelector=${encodeURIComponent(selector)}`;
-    const hasOneEach = async () =>
-      (await this.lab.get<{ items: unknown[] }>(path)).items.length === this.lab.nodes.length;
+    const { namespace, speakerDaemonSet } = this.product;
+    await this.berth.kubectl("-n", namespace, "rollout", "status", `daemonset/${speakerDaemonSet}`, "--timeout=180s");
+    const hasOneEach = async () => (await podsOf(this.lab, this.product, "speaker")).length === this.lab.nodes.length;
     await this.lab.waitUntil("one speaker on each node", hasOneEach, { timeoutMs: 60_000, everyMs: 250 });
   }
 
   /** Returns the addresses of the Service "web", whose pod runs on n3. */
   async web(): Promise<readonly string[]> {
     if (this.#web.length > 0) return this.#web;
-    const { families } = this.product;
+    const families = this.product.bgpFamilies;
     await this.berth.apply(backend("web", ["n3"]), service("web", { families: this.#familyPolicy }));
     await this.berth.rollout("web");
     this.#web = await this.berth.addresses("web", families.length);
@@ -122,7 +126,7 @@ export class BgpFixture {
   /** Returns MANY_ROUTES addresses that have ready endpoints. kube-proxy ignores them, to save its CPU time. */
   async many(): Promise<readonly string[]> {
     if (this.#many.length > 0) return this.#many;
-    const names = Array.from({ length: MANY_ROUTES / this.product.families.length }, (_, index) => `s${index}`);
+    const names = Array.from({ length: MANY_ROUTES / this.product.bgpFamilies.length }, (_, index) => `s${index}`);
     await Promise.all(names.map((name) => this.createPodlessService(name, UNPROXIED)));
     const path = `${SERVICES_PATH}?labelSelector=${Object.keys(UNPROXIED)}`;
     const allocated = async () => {
@@ -138,7 +142,7 @@ export class BgpFixture {
     const spec = { selector: undefined, allocateLoadBalancerNodePorts: false };
     const object = service(name, { families: this.#familyPolicy, ports: [80], labels, spec });
     await this.api.write("POST", SERVICES_PATH, "application/json", object);
-    for (const addressType of this.product.families)
+    for (const addressType of this.product.bgpFamilies)
       await this.api.write("POST", SLICES_PATH, "application/json", {
         metadata: {
           name: `${name}-${addressType.toLowerCase()}`,
@@ -157,6 +161,6 @@ export class BgpFixture {
   }
 
   get #familyPolicy() {
-    return this.product.families.length > 1 ? "RequireDualStack" : "SingleStack";
+    return this.product.bgpFamilies.length > 1 ? "RequireDualStack" : "SingleStack";
   }
 }

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from "node:util";
 import { type Berth, berthNamespace, type ConditionObject } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
 import { ROUTER_KINDS, type RouterKind, routerConfig } from "../../lab/addons/routers.ts";
+import { berthProduct } from "../products.ts";
 import { nextHopOf } from "./fixture.ts";
-import { berthProduct } from "./products.ts";
 import { timeWithoutRouteMs } from "./route-changes.ts";
 import { type MonitoredRouter, NODE_ASN, ROUTER_ASN, startMonitoredRouter } from "./routers.ts";
 
@@ -96,7 +96,7 @@ export class FourRouters {
     const peers = ROUTER_KINDS.map((kind) => {
       const port = kind === "gobgp" ? GOBGP_PORT : undefined;
       const spec = { port, restartSeconds: 0, sourceInterface: this.#sourceInterface };
-      return berthProduct.peer(kind, this.#berth.lab.host(HOSTS[kind]).ipv4, spec);
+      return berthProduct.bgpPeer(kind, this.#berth.lab.host(HOSTS[kind]).ipv4, spec);
     });
     const drops = this.sessionDrops;
     const isEdit = (await this.#berth.kubectl("get", "--ignore-not-found", "bgppeer", "frr")) !== "";

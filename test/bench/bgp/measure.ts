@@ -1,9 +1,8 @@
-/** `bgp/…`: Berth's BGP mode with real routers, and then MetalLB's. Each gets a lab of its own. */
-import { Berth } from "../../e2e/berth.ts";
-import { startLab } from "../../lab/lab.ts";
-import { Connection } from "../burst/connection.ts";
-import { formatFigure, type Measurement, runs } from "../figures.ts";
+import { ApiClient } from "../api-client.ts";
+import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";
+import { inNewLab } from "../fixture.ts";
 import { memoryOf } from "../memory.ts";
+import { berthProduct, metallbProduct, type Product } from "../products.ts";
 import { measureDeadNode, measureEndpoint, measureManyRoutes } from "./convergence.ts";
 import {
   addService,
@@ -13,10 +12,11 @@ import {
   measureDisruption,
   updateSpeakers,
 } from "./disruption.ts";
-import { type BgpFigure, BgpFixture, type PeerSpec } from "./fixture.ts";
+import { BgpFixture, installWithBgpPool, type PeerSpec } from "./fixture.ts";
 import { measureOutages, outageNames } from "./outage.ts";
-import { berthProduct, metallbProduct, type Product } from "./products.ts";
 import { createClientSegment, type MonitoredRouter, startRouter } from "./routers.ts";
+
+type BgpFigure = Figure<BgpFixture>;
 
 /** Half of what `memory/…` waits, to keep the run short. */
 const SETTLE_MS = 30_000;
@@ -25,8 +25,8 @@ const SETTLE_MS = 30_000;
 async function measureMemory(fixture: BgpFixture, peers: PeerSpec | undefined): Promise<Measurement> {
   await fixture.setPeers(peers);
   await fixture.many();
-  const { namespace, selector } = fixture.product.speakers;
-  await fixture.berth.kubectl("-n", namespace, "delete", "pods", "-l", selector);
+  const { namespace, componentLabel } = fixture.product;
+  await fixture.berth.kubectl("-n", namespace, "delete", "pods", "-l", `${componentLabel}=speaker`);
   await fixture.untilSpeakersReplaced();
   await fixture.untilConverged();
   return memoryOf(fixture.berth, "speaker", SETTLE_MS);
@@ -77,24 +77,20 @@ export const bgpNames: readonly string[] = [...BERTH_FIGURES, ...METALLB_FIGURES
 
 async function measureProduct(product: Product, figures: readonly BgpFigure[]): Promise<void> {
   if (figures.length === 0) return;
-  const lab = await startLab();
-  let frr: MonitoredRouter | undefined;
-  let bird: MonitoredRouter | undefined;
-  try {
-    const berth = new Berth(lab);
-    await product.install(berth);
-    await createClientSegment(lab);
-    frr = await startRouter(lab, "frr");
-    bird = await startRouter(lab, "bird");
-    const fixture = new BgpFixture(berth, product, new Connection(lab.kubeconfigPath, 8), [frr, bird]);
-    for (const { name, unit, measure } of figures) {
-      console.error(`bench: ${name}`);
-      console.log(formatFigure({ name, unit, ...(await measure(fixture)) }));
+  await inNewLab(async (berth) => {
+    const { lab } = berth;
+    let frr: MonitoredRouter | undefined;
+    let bird: MonitoredRouter | undefined;
+    try {
+      await installWithBgpPool(berth, product);
+      await createClientSegment(lab);
+      frr = await startRouter(lab, "frr");
+      bird = await startRouter(lab, "bird");
+      await printFigures(figures, new BgpFixture(berth, product, new ApiClient(lab.kubeconfigPath, 8), [frr, bird]));
+    } finally {
+      await Promise.all([frr?.stop(), bird?.stop()]);
     }
-  } finally {
-    await Promise.all([frr?.stop(), bird?.stop()]);
-    await lab.stop();
-  }
+  });
 }
 
 export async function measureBgp(chosen: ReadonlySet<string>): Promise<void> {

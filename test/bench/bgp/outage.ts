@@ -1,7 +1,5 @@
-/** `bgp/outage/…`: how long an address has no route at each of four routers during a planned change. */
-import { Berth } from "../../e2e/berth.ts";
-import { withLab } from "../../lab/shared.ts";
-import { formatFigure, type Measurement, runs } from "../figures.ts";
+import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";
+import { inSharedLab } from "../fixture.ts";
 import { FourRouters } from "./four-routers.ts";
 
 type Change = (routers: FourRouters) => Promise<void>;
@@ -38,19 +36,20 @@ async function measure(routers: FourRouters, change: Change): Promise<Measuremen
 }
 
 export async function measureOutages(chosen: ReadonlySet<string>): Promise<void> {
-  const changes = Object.entries(CHANGES).filter(([name]) => chosen.has(name));
-  if (changes.length === 0) return;
-  const { lab, release } = await withLab();
-  const berth = new Berth(lab);
-  const routers = new FourRouters(berth);
-  try {
-    await berth.install();
-    await routers.createServices();
-    for (const [name, change] of changes) {
-      console.error(`bench: ${name}`);
-      console.log(formatFigure({ name, unit: "ms", ...(await measure(routers, change)) }));
+  const figures = Object.entries(CHANGES)
+    .filter(([name]) => chosen.has(name))
+    .map(
+      ([name, change]): Figure<FourRouters> => ({ name, unit: "ms", measure: (routers) => measure(routers, change) }),
+    );
+  if (figures.length === 0) return;
+  await inSharedLab(async (berth) => {
+    const routers = new FourRouters(berth);
+    try {
+      await berth.install();
+      await routers.createServices();
+      await printFigures(figures, routers);
+    } finally {
+      await routers.remove();
     }
-  } finally {
-    await routers.remove().finally(release);
-  }
+  });
 }

@@ -1,13 +1,12 @@
 /** The benchmarks' routers: FRR on the nodes' default gateway and BIRD on c2, with the client "remote" behind both. */
 import { type ForwardingRouterKind, Router, type RouterKind } from "../../lab/addons/routers.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { createRemoteSegment } from "../../lab/network/remote-segment.ts";
+import { createRemoteSegment, ROUTER_HOSTS } from "../../lab/network/remote-segment.ts";
 import type { Spawned } from "../../lab/network/spawned.ts";
 import { createOpenbgpdParser, parseGobgpChanges, parseRouteChange, type RouteChange } from "./route-changes.ts";
 
 export const ROUTER_ASN = 64500;
 export const NODE_ASN = 64512;
-export const ROUTER_HOSTS = { frr: "cp", bird: "c2" } as const;
 
 /** The routers offer BFD at 100 ms, so that the BGPPeer alone decides whether and how fast BFD runs. */
 export const ROUTER_CONFIGS = {

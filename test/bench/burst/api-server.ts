@@ -25,40 +25,33 @@ import {
   SPEAKER_COMPONENT,
   speakerLeaseName,
 } from "../../../lib/model/speaker-lease.ts";
-import { root } from "../../../scripts/image/names.ts";
+import { berthNamespace, manifestPath } from "../../e2e/berth.ts";
+import { manifest, pool } from "../../e2e/manifests.ts";
 import { controlPlanePrograms } from "../../lab/cluster/control-plane.ts";
 import { createCredentials } from "../../lab/cluster/credentials.ts";
-import { runOrThrow, waitFor } from "../../lab/host/run.ts";
+import { eventually, runOrThrow, waitFor } from "../../lab/host/run.ts";
 import type { ClusterPaths } from "../../lab/paths.ts";
 import { defaultOptions, outsideLink, planLab } from "../../lab/plan.ts";
-import { cpuSeconds } from "../cpu-time.ts";
+import { cpuSeconds, killedWithParent, stopProcess } from "../processes.ts";
 
-const NAMESPACE = "berth-system";
-const POOL = {
-  apiVersion: "berth.dev/v1alpha1",
-  kind: "IPPool",
-  metadata: { name: "bench" },
-  spec: { addresses: ["10.128.0.0/16"] },
-};
+const POOL = pool("bench", ["10.128.0.0/16"]);
 
 /** Logs each request of the controller's account when it is received (Kubernetes documentation, "Auditing"). */
 const AUDIT_POLICY = {
   apiVersion: "audit.k8s.io/v1",
   kind: "Policy",
   omitStages: ["ResponseStarted", "ResponseComplete", "Panic"],
-  rules: [{ level: "Metadata", users: [`system:serviceaccount:${NAMESPACE}:berth-controller`] }, { level: "None" }],
+  rules: [
+    { level: "Metadata", users: [`system:serviceaccount:${berthNamespace}:berth-controller`] },
+    { level: "None" },
+  ],
 };
 
-const CRD_REST_MS = 3_000;
+const CRD_SETTLE_MS = 3_000;
 /** The CPU time per second that etcd and the API server use when idle. */
 const IDLE_S = 0.25;
 
 const plan = planLab(defaultOptions);
-
-/** Wraps a command so that it is killed when its parent exits for any reason. */
-export function killedWithParent(argv: readonly string[]): string[] {
-  return ["setpriv", "--pdeathsig", "KILL", ...argv];
-}
 
 /** Adds the addresses used in certificates and flags to the loopback interface of this process's network namespace. */
 export async function prepareNamespace(): Promise<void> {
@@ -67,17 +60,10 @@ export async function prepareNamespace(): Promise<void> {
   for (const address of addresses) await runOrThrow(["ip", "addr", "add", address, "dev", "lo"]);
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGKILL");
-  await exited;
-}
-
 export class ApiServer {
   readonly #cluster: string;
   readonly #directory: string;
-  readonly #places: ClusterPaths;
+  readonly #paths: ClusterPaths;
   /** By program name, in the order in which they started. */
   readonly #children = new Map<string, ChildProcess>();
 
@@ -86,7 +72,7 @@ export class ApiServer {
     this.#directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
     // The controller does not run as root and must read its kubeconfig here. The keys are in a separate directory.
     chmodSync(this.#directory, 0o755);
-    this.#places = {
+    this.#paths = {
       pkiDir: join(this.#directory, "pki"),
       dataDir: join(this.#directory, "data"),
       kubeconfigPath: join(this.#directory, "admin.kubeconfig"),
@@ -110,7 +96,7 @@ export class ApiServer {
 
   /** The administrator is exempt from the API server's flow control. */
   get adminKubeconfig(): string {
-    return this.#places.kubeconfigPath;
+    return this.#paths.kubeconfigPath;
   }
 
   /** Has the permissions that deploy/berth.yaml gives the controller, and is world-readable. */
@@ -132,7 +118,7 @@ export class ApiServer {
   async restart(): Promise<void> {
     const child = this.#children.get("kube-apiserver");
     if (child === undefined) throw new Error("the API server is not running");
-    await kill(child);
+    await stopProcess(child);
     this.#spawn("kube-apiserver", child.spawnargs);
     await this.#waitUntilReady();
   }
@@ -140,12 +126,6 @@ export class ApiServer {
   async kubectl(args: readonly string[], input?: string): Promise<string> {
     const argv = [this.#cluster, "kubectl", `--kubeconfig=${this.adminKubeconfig}`, ...args];
     return runOrThrow(argv, { timeoutMs: 60_000, ...(input === undefined ? {} : { input }) });
-  }
-
-  /** Returns the command of the controller's container in the manifest. */
-  async controllerCommand(): Promise<readonly string[]> {
-    const path = "-ojsonpath={.spec.template.spec.containers[0].command}";
-    return JSON.parse(await this.kubectl(["-n", NAMESPACE, "get", "deployment", "berth-controller", path]));
   }
 
   /**
@@ -165,11 +145,10 @@ export class ApiServer {
       [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify({ instance, macs }),
     };
     const labels = { [COMPONENT_LABEL]: SPEAKER_COMPONENT };
-    const metadata = { name: speakerLeaseName("n1"), namespace: NAMESPACE, labels, annotations };
+    const metadata = { name: speakerLeaseName("n1"), namespace: berthNamespace, labels, annotations };
     const lease = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata, spec: { holderIdentity: instance } };
     const node = { apiVersion: "v1", kind: "Node", metadata: { name: "n1" } };
-    const list = { apiVersion: "v1", kind: "List", items: [node, lease] };
-    await this.kubectl(["apply", "--server-side", "-f", "-"], JSON.stringify(list));
+    await this.kubectl(["apply", "--server-side", "-f", "-"], manifest(node, lease));
   }
 
   metrics(): Promise<string> {
@@ -183,7 +162,7 @@ export class ApiServer {
   }
 
   async stop(): Promise<void> {
-    for (const child of [...this.#children.values()].reverse()) await kill(child);
+    for (const child of [...this.#children.values()].reverse()) await stopProcess(child);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
@@ -198,21 +177,18 @@ export class ApiServer {
   }
 
   async #start(serverFlags: readonly string[]): Promise<void> {
-    mkdirSync(this.#places.dataDir);
-    await createCredentials(plan, this.#places);
-    for (const { name, argv } of controlPlanePrograms(plan, this.#cluster, this.#places).first)
+    mkdirSync(this.#paths.dataDir);
+    await createCredentials(plan, this.#paths);
+    for (const { name, argv } of controlPlanePrograms(plan, this.#cluster, this.#paths).first)
       this.#spawn(name, killedWithParent(name === "kube-apiserver" ? [...argv, ...serverFlags] : argv));
     await this.#waitUntilReady();
-    await this.kubectl(["apply", "--server-side", "-f", join(root, "deploy/berth.yaml")]);
+    await this.kubectl(["apply", "--server-side", "-f", manifestPath]);
     await this.kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=60s"]);
-    const pool = async (): Promise<true> => {
-      await this.kubectl(["apply", "--server-side", "-f", "-"], JSON.stringify(POOL));
-      return true;
-    };
-    await waitFor("the pool", pool, { timeoutMs: 60_000 });
+    const createPool = () => this.kubectl(["apply", "--server-side", "-f", "-"], JSON.stringify(POOL));
+    await eventually("the pool", createPool, { timeoutMs: 60_000 });
     await this.#writeKubeconfig("berth-controller", this.controllerKubeconfig);
     await this.#writeKubeconfig("berth-speaker", this.speakerKubeconfig);
-    await this.#rest();
+    await this.#waitUntilIdle();
   }
 
   #spawn(name: string, [command = "", ...args]: readonly string[]): void {
@@ -228,7 +204,7 @@ export class ApiServer {
       return true;
     };
     await waitFor("the API server", ready, { timeoutMs: 120_000 }).catch((thrown) => {
-      throw new Error(`the API server failed to start: ${this.#lastWords()}`, { cause: thrown });
+      throw new Error(`the API server failed to start: ${this.#logTail()}`, { cause: thrown });
     });
   }
 
@@ -237,8 +213,8 @@ export class ApiServer {
    * every creation of its objects sleeps for two seconds, and the API server stays busy with its schemas for some
    * seconds more.
    */
-  async #rest(): Promise<void> {
-    await sleep(CRD_REST_MS);
+  async #waitUntilIdle(): Promise<void> {
+    await sleep(CRD_SETTLE_MS);
     const idle = async (): Promise<true | undefined> => {
       const used = (): number => this.cpuSeconds("etcd") + this.cpuSeconds("kube-apiserver");
       const before = used();
@@ -249,14 +225,14 @@ export class ApiServer {
   }
 
   async #writeKubeconfig(account: string, path: string): Promise<void> {
-    const token = await this.kubectl(["-n", NAMESPACE, "create", "token", account, "--duration=2h"]);
+    const token = await this.kubectl(["-n", berthNamespace, "create", "token", account, "--duration=2h"]);
     const admin = JSON.parse(readFileSync(this.adminKubeconfig, "utf8"));
     const user = admin.users[0].name;
     const config = { ...admin, users: [{ name: user, user: { token: token.trim() } }] };
     writeFileSync(path, JSON.stringify(config), { mode: 0o644 });
   }
 
-  #lastWords(): string {
+  #logTail(): string {
     return readFileSync(join(this.#directory, "kube-apiserver.log"), "utf8").slice(-2_000);
   }
 }

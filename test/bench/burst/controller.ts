@@ -4,24 +4,17 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
-import { imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
+import { appDirectory, imageEnvironment, nativeRootFs, userId } from "../../../scripts/image/names.ts";
 import { waitFor } from "../../lab/host/run.ts";
-import { type ApiServer, killedWithParent } from "./api-server.ts";
+import { killedWithParent, monitorProcess, shippedNodeCommand, stopProcess } from "../processes.ts";
+import type { ApiServer } from "./api-server.ts";
 import { sumOfMetric } from "./plan.ts";
 
 const METRICS = "http://127.0.0.1:7472/metrics";
 
-/** Splits the manifest's command into the image's Node.js with its flags, and the program. */
-export async function shippedNode(server: ApiServer): Promise<{ node: readonly string[]; program: string }> {
-  const parts = (await server.controllerCommand()).map((part) =>
-    part.startsWith("/") ? join(nativeRootFs, part) : part,
-  );
-  return { node: parts.slice(0, -1), program: parts.at(-1) ?? "" };
-}
-
 export class MeasuredController {
   readonly #child: ChildProcess;
-  #said: string[] = [];
+  readonly #readPid: () => number;
 
   private constructor(argv: readonly string[]) {
     const [command = "", ...args] = argv;
@@ -29,15 +22,11 @@ export class MeasuredController {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...imageEnvironment, PATH: process.env["PATH"], POD_NAME: "bench", POD_UID: crypto.randomUUID() },
     });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.#said = [...this.#said, text].slice(-20);
-      });
-    }
+    this.#readPid = monitorProcess("the controller", this.#child);
   }
 
-  static async start(server: ApiServer, nodeFlags: readonly string[] = []): Promise<MeasuredController> {
-    const { node, program } = await shippedNode(server);
+  static start(server: ApiServer, nodeFlags: readonly string[] = []): MeasuredController {
+    const [node, program] = [shippedNodeCommand("controller"), join(nativeRootFs, appDirectory, "controller.js")];
     const id = String(userId);
     const user = ["--reuid", id, "--regid", id, "--clear-groups", "--bounding-set=-all", "--no-new-privs"];
     // Extra Node.js flags, for profiling.
@@ -49,11 +38,7 @@ export class MeasuredController {
 
   /** Throws with the controller's last output if it has exited. */
   get pid(): number {
-    const { pid, exitCode, signalCode } = this.#child;
-    if (pid === undefined || exitCode !== null || signalCode !== null) {
-      throw new Error(`the controller exited: ${this.#said.join("")}`);
-    }
-    return pid;
+    return this.#readPid();
   }
 
   /**
@@ -74,11 +59,7 @@ export class MeasuredController {
   }
 
   /** Stops the controller gracefully, so that it releases its Lease. */
-  async stop(): Promise<void> {
-    const { exitCode, signalCode } = this.#child;
-    if (exitCode !== null || signalCode !== null) return;
-    const exited = new Promise((resolve) => this.#child.once("exit", resolve));
-    this.#child.kill("SIGTERM");
-    await exited;
+  stop(): Promise<void> {
+    return stopProcess(this.#child, "SIGTERM");
   }
 }

@@ -6,11 +6,11 @@
  */
 import { conditionJson } from "../../../lib/model/conditions.ts";
 import { virtualIPJson } from "../../../lib/model/virtual-ip.ts";
-import { Connection } from "./connection.ts";
+import { ApiClient } from "../api-client.ts";
 
 const [kubeconfig = "", concurrency = ""] = process.argv.slice(2);
 const workersMax = Number(concurrency);
-const connection = new Connection(kubeconfig, 128);
+const connection = new ApiClient(kubeconfig, 128);
 const l2 = { interfaces: [], nodeSelector: undefined, preferred: [] };
 
 interface Created {
@@ -24,14 +24,14 @@ interface Created {
   readonly status: { readonly conditions?: readonly unknown[] };
 }
 
-let given = 0;
+let allocated = 0;
 let workers = 0;
 const waiting: Created[] = [];
 let head = 0;
 
-async function give({ metadata, spec }: Created): Promise<void> {
+async function assignAddress({ metadata, spec }: Created): Promise<void> {
   const { namespace, name, uid, resourceVersion } = metadata;
-  const address = `10.128.${given >> 8}.${given++ & 255}`;
+  const address = `10.128.${allocated >> 8}.${allocated++ & 255}`;
   const ports = spec.ports.map(({ name, protocol, port }) => ({ name, protocol, port }));
   const service = { namespace, name, uid, externalTrafficPolicy: "Cluster", ports } as const;
   const vip = virtualIPJson(address, { address, pool: "bench", services: [service], l2 });
@@ -61,7 +61,7 @@ async function work(): Promise<void> {
   workers++;
   for (let one = waiting[head]; one !== undefined; one = waiting[head]) {
     head++;
-    await give(one);
+    await assignAddress(one);
   }
   workers--;
 }

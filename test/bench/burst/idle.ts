@@ -8,11 +8,11 @@ import { load } from "./rounds.ts";
 const SERVICES = 100;
 /** Long enough for the start-up work to finish: the pool's status, old events and the sweep. */
 const BEFORE_MS = 15_000;
-const REST_MS = 120_000;
+const IDLE_MS = 120_000;
 
 export interface IdleRound {
   readonly seconds: number;
-  readonly asked: RequestCounts;
+  readonly requests: RequestCounts;
 }
 
 /** Runs a controller in an idle cluster whose Services all have their addresses. */
@@ -20,15 +20,15 @@ export async function idleRound(cluster: string): Promise<IdleRound> {
   const server = await ApiServer.start(cluster, { isAudited: true });
   let controller: MeasuredController | undefined;
   try {
-    controller = await MeasuredController.start(server);
+    controller = MeasuredController.start(server);
     await load(server, SERVICES, "addressed");
     await controller.settled(SERVICES);
     await sleep(BEFORE_MS);
     const before = server.audit().length;
-    await sleep(REST_MS);
+    await sleep(IDLE_MS);
     // Throws if the controller has exited, which would also result in no requests.
     await controller.settled(SERVICES);
-    return { seconds: REST_MS / 1_000, asked: countRequests(server.audit().slice(before)) };
+    return { seconds: IDLE_MS / 1_000, requests: countRequests(server.audit().slice(before)) };
   } finally {
     await controller?.stop();
     await server.stop();

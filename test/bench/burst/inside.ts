@@ -11,7 +11,7 @@ import {
   type Actor,
   actorsFor,
   burstName,
-  REST,
+  IDLE,
   RESTART,
   RESTART_SIZE,
   type Round,
@@ -19,7 +19,7 @@ import {
   summariseBurst,
   summariseIdle,
 } from "./plan.ts";
-import { burstRound, type Restart, restartRound, type Working, writesOf } from "./rounds.ts";
+import { burstRound, type Restart, type RunningActor, restartRound, writesOf } from "./rounds.ts";
 
 const ROUNDS = 5;
 
@@ -36,11 +36,11 @@ async function measure(size: number, actors: readonly Actor[]): Promise<void> {
   for (let time = 1; time <= bursts; time++) {
     for (const actor of actors) {
       const isLast = time === bursts && actor === "berth";
-      const round = await burstRound(cluster, actor, size, async (server, working) => {
-        if (restarting && isLast) restarts.push(...(await restart(server, working, times)));
+      const round = await burstRound(cluster, actor, size, async (server, running) => {
+        if (restarting && isLast) restarts.push(...(await restart(server, running, times)));
       });
       rounds[actor].push(round);
-      say(`${burstName(actor, size)} ${time} of ${bursts}`, round);
+      logRound(`${burstName(actor, size)} ${time} of ${bursts}`, round);
     }
   }
   const median = (actor: Actor): number | undefined =>
@@ -62,18 +62,22 @@ async function measure(size: number, actors: readonly Actor[]): Promise<void> {
   console.log(formatFigure({ name: RESTART, unit: "s", samples, also: { writes: writesOf(restarts) } }));
 }
 
-async function restart(server: ApiServer, working: Working | undefined, times: number): Promise<readonly Restart[]> {
-  await working?.stop();
+async function restart(
+  server: ApiServer,
+  running: RunningActor | undefined,
+  times: number,
+): Promise<readonly Restart[]> {
+  await running?.stop();
   const restarts: Restart[] = [];
   for (let time = 1; time <= times; time++) {
     const one = await restartRound(server, RESTART_SIZE);
-    say(`${RESTART} ${time} of ${times}`, one);
+    logRound(`${RESTART} ${time} of ${times}`, one);
     restarts.push(one);
   }
   return restarts;
 }
 
-function say(what: string, { seconds, latenciesMs = [], writes, cpuS }: Restart & Partial<Round>): void {
+function logRound(what: string, { seconds, latenciesMs = [], writes, cpuS }: Restart & Partial<Round>): void {
   const cpu = cpuS === undefined ? "" : `, ${cpuS.toFixed(2)} s of CPU time`;
   const p99 = latenciesMs.length === 0 ? "" : `, p99 ${Math.round(percentile(latenciesMs, 0.99))} ms`;
   console.error(`bench: ${what}: ${seconds.toFixed(2)} s${p99}${cpu}, writes ${JSON.stringify(writes)}`);
@@ -84,9 +88,9 @@ for (const size of SIZES) {
   const actors = actorsFor(size, wanted);
   if (actors.length > 0) await measure(size, actors);
 }
-if (wanted.has(REST)) {
-  const rest = await idleRound(cluster);
-  console.error(`bench: ${REST}: requests in ${rest.seconds} s: ${JSON.stringify(rest.asked)}`);
-  console.log(formatFigure({ name: REST, unit: "requests", ...summariseIdle(rest) }));
+if (wanted.has(IDLE)) {
+  const idle = await idleRound(cluster);
+  console.error(`bench: ${IDLE}: requests in ${idle.seconds} s: ${JSON.stringify(idle.requests)}`);
+  console.log(formatFigure({ name: IDLE, unit: "requests", ...summariseIdle(idle) }));
 }
 process.exit(0);

@@ -4,15 +4,15 @@
  *
  *     node load.ts KUBECONFIG COUNT created|addressed
  */
-import { Connection } from "./connection.ts";
+import { ApiClient } from "../api-client.ts";
 
 const CLIENTS = 16;
 const PATH = "/api/v1/namespaces/default/services";
 
 const [kubeconfig = "", count = "", until = ""] = process.argv.slice(2);
 const size = Number(count);
-const connection = new Connection(kubeconfig, CLIENTS + 1);
-const answeredMs = new Map<string, number>();
+const connection = new ApiClient(kubeconfig, CLIENTS + 1);
+const createdMs = new Map<string, number>();
 const addressedMs = new Map<string, number>();
 const everyAddress = Promise.withResolvers<void>();
 
@@ -44,7 +44,7 @@ async function client(): Promise<void> {
   while (next < size) {
     const name = `burst-${next++}`;
     await connection.write("POST", PATH, "application/json", serviceObject(name));
-    answeredMs.set(name, performance.now());
+    createdMs.set(name, performance.now());
   }
 }
 
@@ -53,6 +53,6 @@ await Promise.all(Array.from({ length: CLIENTS }, client));
 if (until === "addressed") await everyAddress.promise;
 const seconds = (performance.now() - startedMs) / 1_000;
 // The watch event may arrive before the response.
-const latenciesMs = [...addressedMs].map(([name, at]) => Math.max(0, at - (answeredMs.get(name) ?? at)));
+const latenciesMs = [...addressedMs].map(([name, at]) => Math.max(0, at - (createdMs.get(name) ?? at)));
 // Ten thousand latencies exceed the pipe's buffer, so exit only once they are flushed.
 process.stdout.write(JSON.stringify({ seconds, latenciesMs }), () => process.exit(0));

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { searchPath } from "../../lab/host/run.ts";
 import { prepareToolchain, progressLogger } from "../../lab/toolchain/toolchain.ts";
-import { killedWithParent } from "./api-server.ts";
+import { killedWithParent, withNiceness } from "../processes.ts";
 
 /** Measures the requested figures and prints a line for each. */
 export function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
@@ -16,19 +16,10 @@ export async function runInNamespace(program: URL, programArgs: readonly string[
   const { cluster } = await prepareToolchain(progressLogger("bench"));
   const inside = fileURLToPath(program);
   // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The
-  // benchmark gets a higher priority than most other work on the machine, without starving it. With autogroups
-  // (sched(7), "The autogroup feature"), the priority must be set on the session.
-  const first = [
-    "setsid",
-    "sh",
-    "-c",
-    'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"',
-    "sh",
-    "nice",
-    "-n",
-    "-10",
-  ];
-  const argv = killedWithParent([...first, "unshare", "--net", process.execPath, inside, cluster, ...programArgs]);
+  // benchmark gets a higher priority than most other work on the machine, without starving it.
+  const argv = killedWithParent(
+    withNiceness(-10, ["unshare", "--net", process.execPath, inside, cluster, ...programArgs]),
+  );
   const [command = "", ...args] = argv;
   const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, PATH: searchPath } });
   const code = await new Promise((resolve, reject) => child.on("error", reject).on("exit", resolve));

@@ -65,13 +65,19 @@ test("counts an idle controller's requests from the audit log, with Leases and n
   const event = (verb: string, resource: string, more: object = {}) =>
     JSON.stringify({ kind: "Event", verb, objectRef: { resource, ...more } });
   const lease = event("patch", "leases", { apiGroup: "coordination.k8s.io", name: "berth-controller" });
-  const asked = countRequests([
+  const requests = countRequests([
     ...[lease, lease, lease],
     ...[event("watch", "services"), event("list", "nodes"), event("patch", "services", { subresource: "status" })],
     JSON.stringify({ kind: "Event", verb: "get", requestURI: "/version" }),
   ]);
-  expect(asked).toMatchObject({ "patch coordination.k8s.io/leases": 3, "patch services/status": 1, "get /version": 1 });
-  const line = JSON.parse(formatFigure({ name: "rest", unit: "requests", ...summariseIdle({ asked, seconds: 60 }) }));
+  expect(requests).toMatchObject({
+    "patch coordination.k8s.io/leases": 3,
+    "patch services/status": 1,
+    "get /version": 1,
+  });
+  const line = JSON.parse(
+    formatFigure({ name: "rest", unit: "requests", ...summariseIdle({ requests, seconds: 60 }) }),
+  );
   expect(line).toMatchObject({ value: 3, writes: 1, watches: 1, leases: 3, seconds: 60 });
 });
 

@@ -1,4 +1,6 @@
 /** Defines which bursts of new Services are measured, their names, and how rounds are summarised. */
+
+import { requestKey, sumRequests } from "../api-requests.ts";
 import { type Measurement, medianOf, percentile } from "../figures.ts";
 
 export const SIZES: readonly number[] = [1_000, 10_000];
@@ -6,7 +8,7 @@ export const SIZES: readonly number[] = [1_000, 10_000];
  * What reacts to the Services: nothing ("bare"), a client without any logic ("ideal"), Berth, and Berth with foreign
  * hosts reported in the pool ("asked"). They take turns, so that none benefits from a quieter machine.
  */
-export const ACTORS = ["bare", "ideal", "berth", "asked"] as const;
+const ACTORS = ["bare", "ideal", "berth", "asked"] as const;
 export type Actor = (typeof ACTORS)[number];
 
 /** The size of the burst with foreign hosts, which is compared with the same burst without them. */
@@ -14,7 +16,7 @@ const FOREIGN_HOSTS_SIZE = 1_000;
 export const RESTART_SIZE = 10_000;
 export const RESTART = `restart/${RESTART_SIZE}`;
 
-export const REST = "rest/controller";
+export const IDLE = "rest/controller";
 
 export function burstName(actor: Actor, size: number): string {
   return actor === "berth" ? `burst/${size}` : `burst/${actor}/${size}`;
@@ -23,7 +25,7 @@ export function burstName(actor: Actor, size: number): string {
 export const burstNames: readonly string[] = [
   ...SIZES.flatMap((size) => ACTORS.filter((actor) => isMeasured(actor, size)).map((actor) => burstName(actor, size))),
   RESTART,
-  REST,
+  IDLE,
 ];
 
 function isMeasured(actor: Actor, size: number): boolean {
@@ -49,19 +51,10 @@ export type Writes = Readonly<Record<string, number>>;
 
 const WRITING: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH", "APPLY", "DELETE", "DELETECOLLECTION"]);
 
-/** Reads apiserver_request_total from the text of /metrics (Prometheus text format). */
 export function countWrites(metrics: string): Writes {
-  const counts: Record<string, number> = {};
-  for (const line of metrics.split("\n")) {
-    const [, labels, value] = /^apiserver_request_total\{(.*)\} (\S+)$/.exec(line) ?? [];
-    if (labels === undefined) continue;
-    const label = (name: string): string => new RegExp(`(?:^|,)${name}="([^"]*)"`).exec(labels)?.[1] ?? "";
-    if (!WRITING.has(label("verb")) || label("resource") === "leases") continue;
-    const what = [label("group"), label("resource"), label("subresource")].filter((part) => part !== "").join("/");
-    const key = `${label("verb")} ${what}`;
-    counts[key] = (counts[key] ?? 0) + Number(value);
-  }
-  return counts;
+  return sumRequests(metrics, ({ verb, group, resource, subresource }) =>
+    WRITING.has(verb) && resource !== "leases" ? requestKey(verb, group, resource, subresource) : undefined,
+  );
 }
 
 /** Returns the writes between two counts, omitting resources without any. */
@@ -96,17 +89,12 @@ const isOfLease = (key: string): boolean => key.endsWith(" coordination.k8s.io/l
  * Counts all requests except Lease requests and restarted watches. Writes and Lease requests are also reported
  * separately.
  */
-export function summariseIdle({
-  asked,
-  seconds,
-}: {
-  readonly asked: RequestCounts;
-  readonly seconds: number;
-}): Measurement {
-  const others = sumOf(asked, (key) => !isOfLease(key) && !key.startsWith("watch "));
-  const writes = sumOf(asked, (key) => !isOfLease(key) && !/^(get|list|watch) /.test(key));
-  const watches = sumOf(asked, (key) => key.startsWith("watch "));
-  return { samples: [others], also: { writes, watches, leases: sumOf(asked, isOfLease), seconds } };
+export function summariseIdle(round: { readonly requests: RequestCounts; readonly seconds: number }): Measurement {
+  const { requests, seconds } = round;
+  const others = sumOf(requests, (key) => !isOfLease(key) && !key.startsWith("watch "));
+  const writes = sumOf(requests, (key) => !isOfLease(key) && !/^(get|list|watch) /.test(key));
+  const watches = sumOf(requests, (key) => key.startsWith("watch "));
+  return { samples: [others], also: { writes, watches, leases: sumOf(requests, isOfLease), seconds } };
 }
 
 /** One burst. */

@@ -4,14 +4,14 @@
  *
  * `BERTH_BENCH_NODE_FLAGS="--cpu-prof --cpu-prof-dir=DIR"` profiles the controller. DIR must be writable by user 65532.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { imageEnvironment } from "../../../scripts/image/names.ts";
 import { runOrThrow } from "../../lab/host/run.ts";
-import { cpuSeconds } from "../cpu-time.ts";
-import { ApiServer, killedWithParent } from "./api-server.ts";
-import { MeasuredController, shippedNode } from "./controller.ts";
+import { cpuSeconds, killedWithParent, shippedNodeCommand, stopProcess } from "../processes.ts";
+import { ApiServer } from "./api-server.ts";
+import { MeasuredController } from "./controller.ts";
 import { type Actor, countWrites, type Round, sumOf, type Writes, writesBetween } from "./plan.ts";
 
 /** The baseline client's concurrent requests. More do not make it faster. */
@@ -20,7 +20,7 @@ const IDEAL_CONCURRENCY = 64;
 const AFTER_MS = 1_500;
 const LOAD_TIMEOUT_MS = 600_000;
 
-export interface Working {
+export interface RunningActor {
   readonly pid: number;
   stop(): Promise<void>;
 }
@@ -44,23 +44,23 @@ export async function burstRound(
   cluster: string,
   actor: Actor,
   size: number,
-  after: (server: ApiServer, working: Working | undefined) => Promise<void>,
+  after: (server: ApiServer, running: RunningActor | undefined) => Promise<void>,
 ): Promise<Round> {
   const server = await ApiServer.start(cluster);
-  let working: Working | undefined;
+  let running: RunningActor | undefined;
   try {
-    working = await startActor(actor, server);
+    running = await startActor(actor, server);
     const before = countWrites(await server.metrics());
     const until = actor === "bare" ? "created" : "addressed";
-    const cpuBeforeS = working === undefined ? 0 : cpuSeconds(working.pid);
-    const told = await load(server, size, until);
+    const cpuBeforeS = running === undefined ? 0 : cpuSeconds(running.pid);
+    const timing = await load(server, size, until);
     await sleep(AFTER_MS);
-    const cpuS = working === undefined ? 0 : cpuSeconds(working.pid) - cpuBeforeS;
+    const cpuS = running === undefined ? 0 : cpuSeconds(running.pid) - cpuBeforeS;
     const writes = writesBetween(before, countWrites(await server.metrics()));
-    await after(server, working);
-    return { ...told, writes, cpuS };
+    await after(server, running);
+    return { ...timing, writes, cpuS };
   } finally {
-    await working?.stop();
+    await running?.stop();
     await server.stop();
   }
 }
@@ -74,7 +74,7 @@ export interface Restart {
 export async function restartRound(server: ApiServer, size: number): Promise<Restart> {
   const before = countWrites(await server.metrics());
   const startedMs = performance.now();
-  const controller = await MeasuredController.start(server);
+  const controller = MeasuredController.start(server);
   try {
     await controller.settled(size);
     const seconds = (performance.now() - startedMs) / 1_000;
@@ -89,15 +89,15 @@ export function writesOf(restarts: readonly Restart[]): number {
   return Math.max(...restarts.map(({ writes }) => sumOf(writes)));
 }
 
-async function startActor(actor: Actor, server: ApiServer): Promise<Working | undefined> {
+async function startActor(actor: Actor, server: ApiServer): Promise<RunningActor | undefined> {
   if (actor === "bare") return undefined;
   if (actor === "asked") await server.reportForeignHosts();
   if (actor === "berth" || actor === "asked") {
-    const controller = await MeasuredController.start(server);
+    const controller = MeasuredController.start(server);
     await controller.settled(0);
     return controller;
   }
-  const { node } = await shippedNode(server);
+  const node = shippedNodeCommand("controller");
   const argv = killedWithParent([...node, file("ideal.ts"), server.controllerKubeconfig, String(IDEAL_CONCURRENCY)]);
   const [command = "", ...args] = argv;
   const env = { ...imageEnvironment, PATH: process.env["PATH"] };
@@ -107,12 +107,5 @@ async function startActor(actor: Actor, server: ApiServer): Promise<Working | un
     child.once("exit", (code) => reject(new Error(`the ideal client exited with ${code}`)));
   });
   await watching;
-  return { pid: child.pid ?? 0, stop: () => ended(child) };
-}
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGKILL");
-  await exited;
+  return { pid: child.pid ?? 0, stop: () => stopProcess(child) };
 }

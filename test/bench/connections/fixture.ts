@@ -1,7 +1,5 @@
-/** Dual-stack Services with both traffic policies, and 200 open connections to them across planned moves. */
-import { root } from "../../../scripts/image/names.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
-import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
+import { backend, manualPool, namespace, service } from "../../e2e/manifests.ts";
 import { type ConnectionOutcomes, HeldConnections } from "../../lab/network/held-connections.ts";
 import { failuresOf } from "../../lab/network/spawned.ts";
 
@@ -36,7 +34,7 @@ export class ConnectionsFixture {
     const common = { namespace: ns, annotations: { "berth.dev/pool": ns }, spec: { ports } };
     await berth.apply(
       namespace(ns),
-      pool(ns, ["10.99.0.224/29", "fd99::220/125"], { autoAssign: false }),
+      manualPool(ns, ["10.99.0.224/29", "fd99::220/125"]),
       backend("web", ["n1", "n2", "n3"], ns),
       this.ingressOn("n1"),
       ...Object.entries(SERVICES).map(([name, policy]) =>
@@ -65,16 +63,14 @@ export class ConnectionsFixture {
     return names.flatMap((name) => this.#addresses.get(name) ?? []);
   }
 
-  /** Those that every node can announce. */
+  /** The addresses that every node can announce. */
   get movable(): readonly string[] {
     return this.addressesOf("cluster", "local");
   }
 
   /** Runs `kubectl berth`. Returns the output, preceded by the exit code unless that is 0. */
   async cli(...args: readonly string[]): Promise<string> {
-    const { lab } = this.berth;
-    const argv = [process.execPath, `${root}/cli/main.ts`, "--kubeconfig", lab.kubeconfigPath, "-n", ns, ...args];
-    const { code, stdout, stderr } = await lab.exec("cp", argv, { timeoutMs: 60_000 });
+    const { code, stdout, stderr } = await this.berth.cli("cp", ["-n", ns, ...args]);
     return `${code === 0 ? "" : code}${stdout}${stderr}`;
   }
 

@@ -1,7 +1,7 @@
 /** `connections/…`: what happens to open connections with keepConnections off and on, and what the rules cost. */
-import { Berth, target } from "../../e2e/berth.ts";
-import { startLab } from "../../lab/lab.ts";
-import { formatFigure, medianOf, runs } from "../figures.ts";
+import { target } from "../../e2e/berth.ts";
+import { formatFigure, medianOf, runs, sum } from "../figures.ts";
+import { inNewLab } from "../fixture.ts";
 import { ConnectionsFixture, DISCARD_PORT } from "./fixture.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
@@ -16,7 +16,7 @@ async function measureScenarios(fixture: ConnectionsFixture, chosen: ReadonlySet
     const name = `connections/${scenario}`;
     if (!chosen.has(name)) continue;
     const { open, lost } = await run(fixture);
-    const also = { newLost: Object.values(lost).reduce((total, count) => total + count, 0) };
+    const also = { newLost: sum(Object.values(lost)) };
     console.log(formatFigure({ name: `${name}/${mode}`, unit: "survivors", samples: [open["ok"] ?? 0], also }));
   }
 }
@@ -57,16 +57,13 @@ async function measureThroughput(fixture: ConnectionsFixture): Promise<void> {
 
 export async function measureConnections(chosen: ReadonlySet<string>): Promise<void> {
   if (!connectionsNames.some((name) => chosen.has(name))) return;
-  const lab = await startLab();
-  try {
-    const fixture = new ConnectionsFixture(new Berth(lab));
-    await fixture.berth.install();
+  await inNewLab(async (berth) => {
+    const fixture = new ConnectionsFixture(berth);
+    await berth.install();
     await fixture.build();
     await measureScenarios(fixture, chosen, "off");
-    await fixture.berth.enableNftables();
+    await berth.enableNftables();
     await measureScenarios(fixture, chosen, "on");
     if (chosen.has(THROUGHPUT)) await measureThroughput(fixture);
-  } finally {
-    await lab.stop();
-  }
+  });
 }

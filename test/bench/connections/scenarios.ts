@@ -1,6 +1,5 @@
 /** The planned moves that open connections should survive. Each can run after any other. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { berthNamespace } from "../../e2e/berth.ts";
 import type { ConnectionsFixture, Outcome } from "./fixture.ts";
 
 /** Starts the connections on n1. */
@@ -37,7 +36,6 @@ export const SCENARIOS: Readonly<Record<string, (fixture: ConnectionsFixture) =>
   update: (fixture) =>
     fromFirstNode(fixture, async () => {
       await fixture.moveTo("n2");
-      await fixture.berth.kubectl("-n", berthNamespace, "rollout", "restart", "daemonset/berth-speaker");
-      await fixture.berth.ready();
+      await fixture.berth.restartSpeakers();
     }),
 };

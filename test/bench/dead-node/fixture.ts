@@ -2,10 +2,10 @@
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
 import { type Berth, berthNamespace, MARK_PODS } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
-import { createRemoteSegment, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
-import { berthProduct } from "../bgp/products.ts";
-import { type MonitoredRouter, ROUTER_HOSTS, startRouter } from "../bgp/routers.ts";
+import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
+import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
+import { berthProduct } from "../products.ts";
 import { measureOutage, PAIR, placePair } from "./outage.ts";
 import type { DeadNodeResult, DeadNodeRow } from "./rows.ts";
 
@@ -46,7 +46,7 @@ class DeadNodeFixture {
     const host = lab.host(ROUTER_HOSTS.frr);
     await createRemoteSegment([host]);
     this.#router = await startRouter(lab, "frr");
-    await this.#berth.apply(berthProduct.peer(ns, host.ipv4, { bfd: {} }));
+    await this.#berth.apply(berthProduct.bgpPeer(ns, host.ipv4, { bfd: {} }));
   }
 
   /** Keeps the namespace, because the next row could not create it while it is being deleted. */

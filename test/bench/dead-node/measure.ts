@@ -2,9 +2,9 @@
  * `dead-node/…`: the time from the fault to the start of the last failed request, for the Service with policy Cluster.
  * Each row also prints that time for policy Local, and the time from the node's return until its pod serves again.
  */
-import { Berth } from "../../e2e/berth.ts";
-import { withLab } from "../../lab/shared.ts";
+import type { Berth } from "../../e2e/berth.ts";
 import { formatFigure, type Measurement, medianOf, runs } from "../figures.ts";
+import { inSharedLab } from "../fixture.ts";
 import { cleanUpDeadNodeRows, runDeadNodeRow } from "./fixture.ts";
 import type { Failures } from "./requests.ts";
 import { type DeadNodeResult, type DeadNodeRow, deadNodeRows, formatResult, missedLimits } from "./rows.ts";
@@ -44,13 +44,9 @@ async function measureRow(berth: Berth, row: DeadNodeRow): Promise<void> {
 export async function measureDeadNodeRows(chosen: ReadonlySet<string>): Promise<void> {
   const rows = deadNodeRows.filter(({ name }) => chosen.has(name));
   if (rows.length === 0) return;
-  const { lab, release } = await withLab();
-  try {
-    const berth = new Berth(lab);
+  await inSharedLab(async (berth) => {
     await berth.install();
     for (const row of rows) await measureRow(berth, row);
     await cleanUpDeadNodeRows(berth);
-  } finally {
-    await release();
-  }
+  });
 }

@@ -12,7 +12,7 @@ import {
 const A = "10.99.0.240";
 const B = "10.99.0.241";
 const ZERO = "00:00:00:00:00:00";
-const claim = (timeMs: number, mac: string, form: Claim["form"] = "answer", address = A): Claim => ({
+const claim = (timeMs: number, mac: string, form: Claim["form"] = "reply", address = A): Claim => ({
   address,
   mac,
   timeMs,
@@ -39,7 +39,7 @@ test("replies and announcements count as claims, but requests do not", () => {
     "reply-form",
   ]);
   expect(claimsOf([advertisement(true, "n3"), advertisement(false)])).toEqual([
-    claim(8, "n3", "answer", "fd99::240"),
+    claim(8, "n3", "reply", "fd99::240"),
     claim(8, "n2", "unsolicited", "fd99::240"),
   ]);
 });
@@ -49,7 +49,7 @@ describe("counting stale frames that a holder sends after another node announced
   test.each([
     ["it keeps replying", [...taken, claim(30, "n3"), claim(31, "n3", "request-form")], 2],
     ["it has stopped replying", taken, 0],
-    ["it replies for another address", [...taken, claim(30, "n3", "answer", B)], 0],
+    ["it replies for another address", [...taken, claim(30, "n3", "reply", B)], 0],
     ["no other node announced", [claim(10, "n3"), claim(30, "n3")], 0],
     ["before it was stopped", [...taken, claim(24, "n3")], 0],
   ])("%s", (_, claims, count) => expect(countStaleFrames(claims, "n3", 25)).toBe(count));
@@ -61,7 +61,7 @@ describe("how long two nodes reply after a partition heals", () => {
     ["until the loser's last frame", [...healed, claim(700, "n1")], 550],
     ["only one node replies", [claim(90, "n3"), claim(110, "n1"), claim(700, "n1")], 0],
     ["an announcement of the loser counts", [claim(110, "n1"), claim(130, "n3", "request-form"), claim(200, "n1")], 30],
-    ["each address is evaluated separately", [claim(110, "n1"), claim(900, "n3", "answer", B)], 0],
+    ["each address is evaluated separately", [claim(110, "n1"), claim(900, "n3", "reply", B)], 0],
     ["no frames were captured", [], 0],
   ])("%s", (_, claims, ms) => expect(duplicateClaimMs(claims, 100)).toBe(ms));
 });

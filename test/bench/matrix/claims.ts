@@ -7,7 +7,7 @@ export interface Claim {
   readonly mac: string;
   /** The capture's timestamp, since the Unix epoch. */
   readonly timeMs: number;
-  readonly form: "answer" | "request-form" | "reply-form" | "unsolicited";
+  readonly form: "reply" | "request-form" | "reply-form" | "unsolicited";
 }
 
 /** Returns the claims in frame order. A request is not a claim, whatever its sender address. */
@@ -17,11 +17,11 @@ export function claimsOf(frames: readonly DecodedFrame[]): readonly Claim[] {
     if (arp !== undefined) {
       const announces = arp.senderIp === arp.targetIp;
       if (arp.operation === "other" || (arp.operation === "request" && !announces)) return [];
-      const form = !announces ? "answer" : arp.operation === "request" ? "request-form" : "reply-form";
+      const form = !announces ? "reply" : arp.operation === "request" ? "request-form" : "reply-form";
       return [{ address: arp.senderIp, mac: arp.senderMac, timeMs, form }];
     }
     if (nd?.kind !== "advertisement") return [];
-    const form = nd.flags.solicited ? "answer" : "unsolicited";
+    const form = nd.flags.solicited ? "reply" : "unsolicited";
     return [{ address: nd.target, mac: nd.linkLayerAddress ?? frame.source, timeMs, form }];
   });
 }
@@ -34,7 +34,7 @@ export function claimsOf(frames: readonly DecodedFrame[]): readonly Claim[] {
 export function countStaleFrames(claims: readonly Claim[], mac: string, fromMs: number): number {
   const announcedMs = new Map<string, number>();
   for (const claim of claims) {
-    if (claim.form === "answer" || claim.mac === mac || announcedMs.has(claim.address)) continue;
+    if (claim.form === "reply" || claim.mac === mac || announcedMs.has(claim.address)) continue;
     announcedMs.set(claim.address, claim.timeMs);
   }
   const isStale = ({ address, mac: by, timeMs }: Claim): boolean =>
@@ -48,7 +48,7 @@ export function countStaleFrames(claims: readonly Claim[], mac: string, fromMs: 
  */
 export function duplicateClaimMs(claims: readonly Claim[], healedMs: number): number {
   const since = claims.filter(({ timeMs }) => timeMs >= healedMs);
-  const last = new Map(since.filter(({ form }) => form === "answer").map((claim) => [claim.address, claim.mac]));
+  const last = new Map(since.filter(({ form }) => form === "reply").map((claim) => [claim.address, claim.mac]));
   const others = since.filter(({ address, mac }) => last.has(address) && last.get(address) !== mac);
   return Math.max(0, ...others.map(({ timeMs }) => timeMs - healedMs));
 }
@@ -63,13 +63,13 @@ export function longestReplyGapMs(
   fromMs: number,
   toMs: number,
 ): number {
-  const silences = addresses.flatMap((of) => {
-    const answers = claims.filter(({ address, form }) => address === of && form === "answer");
-    const times = answers.map(({ timeMs }) => timeMs).filter((timeMs) => timeMs > fromMs && timeMs < toMs);
+  const gaps = addresses.flatMap((of) => {
+    const replies = claims.filter(({ address, form }) => address === of && form === "reply");
+    const times = replies.map(({ timeMs }) => timeMs).filter((timeMs) => timeMs > fromMs && timeMs < toMs);
     const before = [fromMs, ...times];
     return [...times, toMs].map((timeMs, index) => timeMs - (before[index] ?? timeMs));
   });
-  return Math.max(0, ...silences);
+  return Math.max(0, ...gaps);
 }
 
 /**

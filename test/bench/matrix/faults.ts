@@ -2,32 +2,33 @@
  * The more complex faults of the matrix. Each breaks something on the victim node, and returns its observations and how
  * to undo the fault.
  */
-import { berthNamespace, type VipObject } from "../../e2e/berth.ts";
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { berthNamespace, type HolderRecord } from "../../e2e/berth.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { countStaleFrames, duplicateClaimMs, longestReplyGapMs } from "./claims.ts";
 import { type MatrixFixture, ns, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
 import { captureClaimsDuring } from "./listening.ts";
-import { slowApi } from "./loads.ts";
 
 /** The result of injecting a fault. */
 export interface InjectedFault {
   /** Undoes the fault, after the clients have finished. */
-  readonly mend?: () => Promise<void>;
-  readonly seen?: Observations;
+  readonly undo?: () => Promise<void>;
+  readonly observations?: Observations;
 }
 
-export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-export const speaker = async ({ berth }: MatrixFixture) => ({
+const speaker = async ({ berth }: MatrixFixture) => ({
   node: VICTIM,
   pod: await berth.speakerOn(VICTIM),
   namespace: berthNamespace,
 });
 
 /** Freezes the victim's speaker for `forMs`, while the clients keep resolving its addresses. */
-export async function freezeSpeaker(stage: MatrixFixture, forMs: number): Promise<InjectedFault> {
-  const { lab } = stage.berth;
-  const pod = await speaker(stage);
-  const [claims, { fromMs, thawedMs, toMs }] = await captureClaimsDuring(lab, stage.addresses, async () => {
+export async function freezeSpeaker(fixture: MatrixFixture, forMs: number): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
+  const pod = await speaker(fixture);
+  const [claims, { fromMs, thawedMs, toMs }] = await captureClaimsDuring(lab, fixture.addresses, async () => {
     const fromMs = Date.now();
     await lab.freeze(pod);
     await sleep(forMs);
@@ -38,7 +39,7 @@ export async function freezeSpeaker(stage: MatrixFixture, forMs: number): Promis
     return { fromMs, thawedMs, toMs: Date.now() };
   });
   const stale = countStaleFrames(claims, lab.node(VICTIM).mac, thawedMs);
-  return { seen: { stale, anew: longestReplyGapMs(claims, stage.addresses, fromMs, toMs) } };
+  return { observations: { stale, replyGapMs: longestReplyGapMs(claims, fixture.addresses, fromMs, toMs) } };
 }
 
 /** Returns the speaker instance that holds the victim's Lease. */
@@ -55,50 +56,53 @@ const RESTART_GRACE_MS = 2_000;
  * Kills the victim's speaker while the clients keep resolving its addresses. The kubelet restarts it at once or after a
  * back-off; see `refreshSpeaker`.
  */
-export async function killSpeaker(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
-  const [pod, before] = [await speaker(stage), await instance(stage)];
-  const [claims, { fromMs, backMs, toMs }] = await captureClaimsDuring(lab, stage.addresses, async () => {
+export async function killSpeaker(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
+  const [pod, before] = [await speaker(fixture), await instance(fixture)];
+  const [claims, { fromMs, backMs, toMs }] = await captureClaimsDuring(lab, fixture.addresses, async () => {
     const fromMs = Date.now();
     await lab.kill(pod);
     let backMs = Number.POSITIVE_INFINITY;
     for (; Date.now() < fromMs + MAX_UNRESPONSIVE_MS; await sleep(50))
-      if (backMs > MAX_UNRESPONSIVE_MS && (await instance(stage)) !== before) backMs = Date.now() - fromMs;
+      if (backMs > MAX_UNRESPONSIVE_MS && (await instance(fixture)) !== before) backMs = Date.now() - fromMs;
     return { fromMs, backMs, toMs: Date.now() };
   });
-  const anew = longestReplyGapMs(claims, stage.addresses, fromMs, toMs);
-  return { seen: { anew, hasty: backMs <= RESTART_GRACE_MS ? (await recordsOfOthers(stage)).length : 0 } };
+  const replyGapMs = longestReplyGapMs(claims, fixture.addresses, fromMs, toMs);
+  return {
+    observations: {
+      replyGapMs,
+      needlessTakeovers: backMs <= RESTART_GRACE_MS ? (await recordsOfOthers(fixture)).length : 0,
+    },
+  };
 }
 
-type HolderRecord = NonNullable<VipObject["status"]>["holder"];
-
 /** The records that do not name the victim. */
-async function recordsOfOthers({ berth, addresses }: MatrixFixture): Promise<readonly HolderRecord[]> {
+async function recordsOfOthers({ berth, addresses }: MatrixFixture): Promise<readonly (HolderRecord | undefined)[]> {
   const records = await Promise.all(addresses.map(async (address) => (await berth.vip(address)).status?.holder));
   return records.filter((holder) => holder?.node !== VICTIM);
 }
 
-export async function killNode(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function killNode(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   // Find the processes first and kill them together, because the container runtime that lists them dies too.
-  const own = await lab.processesOf(await speaker(stage));
+  const own = await lab.processesOf(await speaker(fixture));
   for (const { pid } of own) process.kill(pid, "SIGKILL");
   await Promise.all([lab.pullCable(VICTIM), lab.killNodePrograms(VICTIM)]);
-  const mend = async (): Promise<void> => {
+  const undo = async (): Promise<void> => {
     await lab.plugCable(VICTIM);
     await lab.restartNodePrograms(VICTIM);
   };
-  return { mend };
+  return { undo };
 }
 
-export async function stopApiAndFailOver(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   await lab.stopApiServer();
   await lab.pullCable(VICTIM);
   await sleep(60_000);
   await lab.startApiServer();
   // The new holders learn at their next Lease renewal that they can write.
-  const recorded = async () => !(await stage.holders()).includes(VICTIM);
+  const recorded = async () => !(await fixture.holders()).includes(VICTIM);
   await lab.waitUntil("the holder records of the addresses taken over in the meantime", recorded, {
     timeoutMs: 20_000,
     everyMs: 200,
@@ -117,38 +121,62 @@ interface NodeObject {
 }
 
 /** Counts the addresses that another node took over while the victim's Node was still Ready. */
-async function countEarlyTakeovers(stage: MatrixFixture): Promise<number> {
-  const { status } = await stage.berth.lab.get<NodeObject>(`/api/v1/nodes/${VICTIM}`);
+async function countEarlyTakeovers(fixture: MatrixFixture): Promise<number> {
+  const { status } = await fixture.berth.lab.get<NodeObject>(`/api/v1/nodes/${VICTIM}`);
   const ready = status.conditions.find(({ type }) => type === "Ready");
   // The time is rounded down to whole seconds, so a takeover in the same second does not count as early.
   const lostMs = ready?.status === "True" ? Number.POSITIVE_INFINITY : Date.parse(ready?.lastTransitionTime ?? "");
-  const taken = await recordsOfOthers(stage);
+  const taken = await recordsOfOthers(fixture);
   return taken.filter((holder) => !(Date.parse(holder?.since ?? "") >= lostMs)).length;
 }
 
 const notReady = ({ berth }: MatrixFixture): Promise<string> =>
   berth.kubectl("wait", "--for=condition=Ready=Unknown", `node/${VICTIM}`, "--timeout=120s");
 
-export async function makeNotReady(stage: MatrixFixture): Promise<InjectedFault> {
-  const { berth } = stage;
+export async function makeNotReady(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { berth } = fixture;
   await berth.lab.stopProgram(`kubelet-${VICTIM}`);
-  await notReady(stage);
+  await notReady(fixture);
   await sleep(5_000);
   return {
-    seen: { early: await countEarlyTakeovers(stage) },
-    mend: async () => berth.lab.startProgram(`kubelet-${VICTIM}`),
+    observations: { early: await countEarlyTakeovers(fixture) },
+    undo: async () => berth.lab.startProgram(`kubelet-${VICTIM}`),
   };
 }
 
 /** Cuts the victim off from the API server until its Node is NotReady and the other nodes have noticed. */
-export async function cutOffFromApi(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function cutOffFromApi(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   await lab.cutFromApi(VICTIM);
-  await notReady(stage);
+  await notReady(fixture);
   await sleep(10_000);
-  const early = await countEarlyTakeovers(stage);
+  const early = await countEarlyTakeovers(fixture);
   await lab.restoreApi(VICTIM);
-  return { seen: { early } };
+  return { observations: { early } };
+}
+
+const API_PAUSED_MS = 1_950;
+const API_RUNNING_MS = 50;
+/** A limit, so that a failure elsewhere does not leave the API server stopped. */
+const API_PAUSES_MAX = 60;
+
+/** Repeatedly pauses the API server, so that a request takes up to two seconds. Returns the function that ends this. */
+function slowApi(lab: Lab): () => Promise<void> {
+  const { pid } = lab.programProcess("kube-apiserver") ?? {};
+  if (pid === undefined) throw new Error("the API server is not running");
+  let isEnded = false;
+  const done = (async () => {
+    for (let round = 0; round < API_PAUSES_MAX && !isEnded; round++) {
+      process.kill(pid, "SIGSTOP");
+      await sleep(API_PAUSED_MS);
+      process.kill(pid, "SIGCONT");
+      await sleep(API_RUNNING_MS);
+    }
+  })();
+  return async () => {
+    isEnded = true;
+    await done;
+  };
 }
 
 export async function slowDownApi({ berth: { lab } }: MatrixFixture): Promise<InjectedFault> {
@@ -175,7 +203,7 @@ export async function partitionVictim({ berth: { lab }, addresses }: MatrixFixtu
     await sleep(4_000);
     return now;
   });
-  return { seen: { double: duplicateClaimMs(claims, healedMs) } };
+  return { observations: { duplicateMs: duplicateClaimMs(claims, healedMs) } };
 }
 
 /** Drops a fifth of the frames that a node sends or receives. A frame that crosses two links is at risk only once. */
@@ -201,8 +229,8 @@ export async function removeLocalEndpoint({ berth }: MatrixFixture): Promise<Inj
   return {};
 }
 
-export async function removeNodeAddress(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function removeNodeAddress(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   const run = (...argv: readonly string[]) => lab.exec(VICTIM, argv);
   const node = lab.node(VICTIM);
   const routes = (await run("ip", "route", "show")).stdout.split("\n").filter((line) => line.includes(" via "));
@@ -211,23 +239,23 @@ export async function removeNodeAddress(stage: MatrixFixture): Promise<InjectedF
     run("ip", "addr", "del", `${node.ipv4}/24`, "dev", "eth0"),
     run("ip", "addr", "del", `${node.ipv6}/64`, "dev", "eth0"),
   ]);
-  const mend = async (): Promise<void> => {
+  const undo = async (): Promise<void> => {
     await run("ip", "addr", "add", `${node.ipv4}/24`, "dev", "eth0");
     await run("ip", "addr", "add", `${node.ipv6}/64`, "dev", "eth0", "nodad");
     for (const line of routes) await run("ip", "route", "replace", ...line.trim().split(/\s+/));
     for (const line of routes6) await run("ip", "-6", "route", "replace", ...line.trim().split(/\s+/));
   };
-  return { mend };
+  return { undo };
 }
 
 /** Renames the interface while it is up. It keeps its addresses and routes. */
-export async function renameInterface(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function renameInterface(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   const rename = async (from: string, to: string): Promise<void> => {
     const { code, stderr } = await lab.exec(VICTIM, ["ip", "link", "set", from, "name", to]);
     if (code !== 0) throw new Error(`${from} was not renamed: ${stderr}`);
   };
   await rename("eth0", "lan0");
   await sleep(3_000);
-  return { mend: () => rename("lan0", "eth0") };
+  return { undo: () => rename("lan0", "eth0") };
 }

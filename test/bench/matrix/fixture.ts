@@ -9,8 +9,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, isPodReady, MARK_PODS, type PodObject, target } from "../../e2e/berth.ts";
-import { backend, LINGER_S, namespace, pool, service } from "../../e2e/manifests.ts";
+import { backend, LINGER_S, namespace, onlyOn, pool, service } from "../../e2e/manifests.ts";
 import { type ConnectClient, failuresOf } from "../../lab/network/spawned.ts";
+import { sum } from "../figures.ts";
 
 export const ns = "bench-failover";
 /** The node that has every address when a row begins. */
@@ -43,18 +44,13 @@ export interface Outcome {
    * Details for a failure message: when the longest outage began, relative to the fault, and the results of the
    * attempts.
    */
-  readonly told: string;
+  readonly details: string;
 }
 
 interface Clients {
   readonly fresh: ConnectClient;
   readonly stream: ConnectClient;
   readonly flow: ConnectClient;
-}
-
-/** Returns a pool's `l2` block that allows only this node, or any node if undefined. */
-export function onlyOn(node: string | undefined): object {
-  return node === undefined ? {} : { nodeSelector: { matchLabels: { "kubernetes.io/hostname": node } } };
 }
 
 export class MatrixFixture {
@@ -192,11 +188,11 @@ export class MatrixFixture {
         const cut = cutFresh + Math.max(0, (held.connections ?? 1) - 1);
         const lost = all.failed - cutFresh;
         const longest = all.gaps.find(({ durationMs }) => durationMs === all.longestGapMs);
-        const told =
+        const details =
           longest === undefined
             ? ""
             : `from ${Math.round(longest.startMs - faultMs)} ms on, ${JSON.stringify(all.errors)}`;
-        const outcome = { outageMs: all.longestGapMs, lost, cut, udpMs: datagrams.longestGapMs, told };
+        const outcome = { outageMs: all.longestGapMs, lost, cut, udpMs: datagrams.longestGapMs, details };
         return [name, outcome] as const;
       }),
     );
@@ -206,14 +202,10 @@ export class MatrixFixture {
 
   /** Sums the failure detector verdicts in all speakers' metrics. */
   async verdicts(): Promise<number> {
-    const { lab } = this.berth;
-    const counts = await Promise.all(
-      lab.nodes.map(async ({ name }) => {
-        const { stdout } = await lab.exec(name, [lab.toolsPath, "get", "http://127.0.0.1:7473/metrics"]);
-        return Number(/^berth_speaker_frames_total\{what="verdicts"\} (\d+)$/m.exec(stdout)?.[1] ?? 0);
-      }),
+    const metrics = await Promise.all(this.berth.lab.nodes.map(({ name }) => this.berth.speakerMetrics(name)));
+    return sum(
+      metrics.map((text) => Number(/^berth_speaker_frames_total\{what="verdicts"\} (\d+)$/m.exec(text)?.[1] ?? 0)),
     );
-    return counts.reduce((sum, count) => sum + count, 0);
   }
 
   /** The nodes that the records name, one for each address. */

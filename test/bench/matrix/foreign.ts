@@ -1,7 +1,9 @@
 /** The fault in which a foreign host on the segment configures the addresses and announces them. */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { inNamespace, runOrThrow } from "../../lab/host/run.ts";
 import { type Claim, maxAnnouncementsWithin } from "./claims.ts";
-import { type InjectedFault, sleep } from "./faults.ts";
+import type { InjectedFault } from "./faults.ts";
 import { type MatrixFixture, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
 import { captureClaimsDuring } from "./listening.ts";
@@ -22,16 +24,16 @@ async function claim4({ berth: { lab } }: MatrixFixture, address: string): Promi
  * Announces twice, a second apart. With `ndisc_notify`, the kernel announces a new address if duplicate address
  * detection is off.
  */
-async function claim6(stage: MatrixFixture, address: string): Promise<void> {
+async function claim6(fixture: MatrixFixture, address: string): Promise<void> {
   const own = [`${address}/128`, "dev", "eth0"];
-  await onHost6(stage, ["ip", "addr", "add", ...own]);
+  await onHost6(fixture, ["ip", "addr", "add", ...own]);
   await sleep(1_000);
-  await onHost6(stage, ["ip", "addr", "del", ...own]);
-  await onHost6(stage, ["ip", "addr", "add", ...own]);
+  await onHost6(fixture, ["ip", "addr", "del", ...own]);
+  await onHost6(fixture, ["ip", "addr", "add", ...own]);
 }
 
-const notifies = (stage: MatrixFixture, on: boolean): Promise<string> =>
-  onHost6(stage, [
+const setNdiscNotify = (fixture: MatrixFixture, on: boolean): Promise<string> =>
+  onHost6(fixture, [
     ...["sysctl", "-qw", `net.ipv6.conf.eth0.accept_dad=${on ? 0 : 1}`],
     `net.ipv6.conf.eth0.ndisc_notify=${on ? 1 : 0}`,
   ]);
@@ -40,16 +42,16 @@ function onHost6({ berth: { lab } }: MatrixFixture, argv: readonly string[]): Pr
   return runOrThrow(inNamespace(lab.namespaceOf(HOSTS.v6), argv));
 }
 
-async function claimAll(stage: MatrixFixture): Promise<void> {
+async function claimAll(fixture: MatrixFixture): Promise<void> {
   const one = async (claim: typeof claim4, addresses: readonly string[]): Promise<void> => {
-    for (const address of addresses) await claim(stage, address);
+    for (const address of addresses) await claim(fixture, address);
   };
   await Promise.all([
     one(
       claim4,
-      stage.addresses.filter((address) => !isV6(address)),
+      fixture.addresses.filter((address) => !isV6(address)),
     ),
-    one(claim6, stage.addresses.filter(isV6)),
+    one(claim6, fixture.addresses.filter(isV6)),
   ]);
 }
 
@@ -62,26 +64,30 @@ async function removeAddresses({ berth: { lab }, addresses }: MatrixFixture): Pr
 }
 
 /** Claims the addresses while both clients capture, and counts how often the holder defends each. */
-export async function claimFromForeignHost(stage: MatrixFixture): Promise<InjectedFault> {
-  const { lab } = stage.berth;
+export async function claimFromForeignHost(fixture: MatrixFixture): Promise<InjectedFault> {
+  const { lab } = fixture.berth;
   // Wait for the victim's announcements after the hand-over to end, so that they do not count as defences.
   await sleep(2_000);
-  await notifies(stage, true);
+  await setNdiscNotify(fixture, true);
   const [claims, fromMs] = await captureClaimsDuring(lab, [], async () => {
     const now = Date.now();
-    await claimAll(stage);
+    await claimAll(fixture);
     await sleep(15_000);
-    await removeAddresses(stage);
+    await removeAddresses(fixture);
     await sleep(12_000);
     return now;
   }).finally(async () => {
-    await removeAddresses(stage);
-    await notifies(stage, false);
+    await removeAddresses(fixture);
+    await setNdiscNotify(fixture, false);
   });
-  return { seen: seenIn(claims, stage, fromMs) };
+  return { observations: countDefences(claims, fixture, fromMs) };
 }
 
-function seenIn(claims: readonly Claim[], { berth: { lab }, addresses }: MatrixFixture, fromMs: number): Observations {
+function countDefences(
+  claims: readonly Claim[],
+  { berth: { lab }, addresses }: MatrixFixture,
+  fromMs: number,
+): Observations {
   const { mac } = lab.node(VICTIM);
   const unclaimed = addresses.filter((of) => !claims.some(({ address, mac: by }) => address === of && by !== mac));
   if (unclaimed.length > 0) throw new Error(`the foreign hosts did not announce ${unclaimed.join(", ")}`);

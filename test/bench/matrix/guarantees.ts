@@ -8,7 +8,7 @@ export interface Observations {
   /** The number of frames, over all addresses, that the victim sent under its old epoch after it resumed. */
   readonly stale?: number;
   /** The longest time in which two nodes replied for an address after the partition healed, in milliseconds. */
-  readonly double?: number;
+  readonly duplicateMs?: number;
   /** The most announcements of one address within ten seconds, while a foreign host claims it. */
   readonly defences?: number;
   /** How many of the addresses that the foreign host claims the victim never defended. */
@@ -16,9 +16,9 @@ export interface Observations {
   /** How many addresses another node took over before the victim's Node was NotReady. */
   readonly early?: number;
   /** The longest time in which a client without a cached entry got no reply for an address, in milliseconds. */
-  readonly anew?: number;
+  readonly replyGapMs?: number;
   /** How many addresses another node took over although the victim's speaker was back within two seconds. */
-  readonly hasty?: number;
+  readonly needlessTakeovers?: number;
   /** With markPodsNotReady, how often the controller marked a pod. */
   readonly marks?: number;
 }
@@ -44,16 +44,16 @@ type Ranges = Readonly<Partial<Record<FigureName, readonly [least: number, most:
 
 const isLocal = (name: ServiceName): boolean => name.endsWith("-local");
 
-function movedWrongly({ byService, moved }: RunResult, promised: Guarantees["moved"]): boolean {
-  if (promised === "all") return moved.length !== Object.keys(byService).length;
-  if (promised === "none") return moved.length > 0;
-  return promised === "local" && !moved.every(isLocal);
+function movedWrongly({ byService, moved }: RunResult, guarantees: Guarantees["moved"]): boolean {
+  if (guarantees === "all") return moved.length !== Object.keys(byService).length;
+  if (guarantees === "none") return moved.length > 0;
+  return guarantees === "local" && !moved.every(isLocal);
 }
 
 /** Joins the failure details of the four Services. */
 function failureDetails(byService: RunResult["byService"]): string {
-  const all = Object.entries(byService).filter(([, { told }]) => told !== "");
-  return all.map(([name, { told }]) => `${name} ${told}`).join("; ");
+  const all = Object.entries(byService).filter(([, { details }]) => details !== "");
+  return all.map(([name, { details }]) => `${name} ${details}`).join("; ");
 }
 
 /** The worst of the four Services. */
@@ -65,30 +65,30 @@ export function worstOf({ byService }: Pick<RunResult, "byService">): RunResult[
     lost: worst(({ lost }) => lost),
     cut: worst(({ cut }) => cut),
     udpMs: worst(({ udpMs }) => udpMs),
-    told: failureDetails(byService),
+    details: failureDetails(byService),
   };
 }
 
 /** Returns the violations of a benchmark run, for which the goals are binding too. */
-export function missedGoals(promised: Guarantees, result: RunResult): readonly string[] {
-  return violatedGuarantees({ ...promised, within: { ...promised.within, ...promised.goal } }, result);
+export function missedGoals(guarantees: Guarantees, result: RunResult): readonly string[] {
+  return violatedGuarantees({ ...guarantees, within: { ...guarantees.within, ...guarantees.goal } }, result);
 }
 
 /** Returns a message for each guarantee that the run violated. */
-export function violatedGuarantees(promised: Guarantees, result: RunResult): readonly string[] {
-  const { told, ...worst } = worstOf(result);
+export function violatedGuarantees(guarantees: Guarantees, result: RunResult): readonly string[] {
+  const { details, ...worst } = worstOf(result);
   const figures: Readonly<Record<string, number | undefined>> = {
     ...worst,
     verdicts: result.verdicts,
-    ...result.seen,
+    ...result.observations,
   };
-  const ranges = Object.entries(promised.within).flatMap(([name, [least, most]]) => {
+  const ranges = Object.entries(guarantees.within).flatMap(([name, [least, most]]) => {
     const value = figures[name] ?? Number.NaN;
     return value >= least && value <= most ? [] : [`${name} is ${value}, expected ${least} to ${most}`];
   });
-  const moves = movedWrongly(result, promised.moved)
-    ? [`moved: ${result.moved.join(", ") || "none"}, expected: ${promised.moved}`]
+  const moves = movedWrongly(result, guarantees.moved)
+    ? [`moved: ${result.moved.join(", ") || "none"}, expected: ${guarantees.moved}`]
     : [];
   const broken = [...moves, ...ranges, ...(result.wrongMarks ?? [])];
-  return broken.length > 0 && told !== "" ? [...broken, told] : broken;
+  return broken.length > 0 && details !== "" ? [...broken, details] : broken;
 }

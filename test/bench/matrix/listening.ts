@@ -29,8 +29,8 @@ export async function captureClaimsDuring<T>(
     lab.capture(RESOLVERS.v4, "arp"),
     lab.capture(RESOLVERS.v6, "icmp6"),
   ]);
-  const asking = addresses.map((address) => startResolving(lab, address));
-  const end = (): Promise<unknown> => Promise.all([...asking, ...captures].map((process) => process.stop()));
+  const resolvers = addresses.map((address) => startResolving(lab, address));
+  const end = (): Promise<unknown> => Promise.all([...resolvers, ...captures].map((process) => process.stop()));
   const result = await fault().finally(end);
   return [claimsOf(captures.flatMap(({ decoded }) => decoded)), result];
 }

@@ -3,8 +3,8 @@
  * the fault.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { MARK_PODS } from "../../e2e/berth.ts";
-import { sleep } from "./faults.ts";
 import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
 import { PodWatch, reviewMarks } from "./marks.ts";
@@ -20,7 +20,7 @@ export interface RunResult {
   /** Which of the four addresses moved to another node. */
   readonly moved: readonly ServiceName[];
   /** The row's measurements besides those of its clients. */
-  readonly seen: Observations;
+  readonly observations: Observations;
   /** With markPodsNotReady, a message for each pod that should not have been marked. */
   readonly wrongMarks?: readonly string[];
 }
@@ -28,37 +28,37 @@ export interface RunResult {
 /** How long to watch for marks that outdated reports cause after the fault. */
 const LATE_MARKS_MS = 6_000;
 
-export async function runRow(stage: MatrixFixture, row: Row): Promise<RunResult> {
-  await stage.moveAllToVictim();
-  if (!MARK_PODS) return measureFault(stage, row);
-  await stage.untilPodsReady();
-  const watch = await PodWatch.start(stage.berth.lab);
+export async function runRow(fixture: MatrixFixture, row: Row): Promise<RunResult> {
+  await fixture.moveAllToVictim();
+  if (!MARK_PODS) return measureFault(fixture, row);
+  await fixture.untilPodsReady();
+  const watch = await PodWatch.start(fixture.berth.lab);
   try {
-    const result = await measureFault(stage, row);
+    const result = await measureFault(fixture, row);
     const dead = row.disconnects ? { node: VICTIM, reconnectedAt: Date.now() } : undefined;
     await sleep(LATE_MARKS_MS);
-    await stage.untilPodsReady();
+    await fixture.untilPodsReady();
     const { marks, wrongMarks } = reviewMarks(watch.changes, dead);
-    return { ...result, seen: { ...result.seen, marks }, wrongMarks };
+    return { ...result, observations: { ...result.observations, marks }, wrongMarks };
   } finally {
     await watch.stop();
   }
 }
 
-async function measureFault(stage: MatrixFixture, row: Row): Promise<RunResult> {
-  await stage.connect();
-  const before = await stage.verdicts();
+async function measureFault(fixture: MatrixFixture, row: Row): Promise<RunResult> {
+  await fixture.connect();
+  const before = await fixture.verdicts();
   const faultMs = Date.now();
-  const { mend, seen = {} } = await row.break(stage);
+  const { undo, observations = {} } = await row.inject(fixture);
   try {
-    await stage.waitForConnections(100);
-    const holders = await stage.holders();
-    await stage.waitForConnections(20);
-    const byService = await stage.finish(faultMs);
-    const verdicts = Math.max(0, (await stage.verdicts()) - before);
-    return { byService, verdicts, seen, moved: SERVICES.filter((_, index) => holders[index] !== VICTIM) };
+    await fixture.waitForConnections(100);
+    const holders = await fixture.holders();
+    await fixture.waitForConnections(20);
+    const byService = await fixture.finish(faultMs);
+    const verdicts = Math.max(0, (await fixture.verdicts()) - before);
+    return { byService, verdicts, observations, moved: SERVICES.filter((_, index) => holders[index] !== VICTIM) };
   } finally {
-    await mend?.();
-    await stage.berth.lab.heal();
+    await undo?.();
+    await fixture.berth.lab.heal();
   }
 }

@@ -40,7 +40,7 @@ function store(collection: string, object: Tree): Tree {
   return stored;
 }
 
-function answer(request: IncomingMessage, response: ServerResponse, body: string): void {
+function respond(request: IncomingMessage, response: ServerResponse, body: string): void {
   const url = new URL(request.url ?? "", "http://api");
   const path = url.pathname.replace(/\/status$/, "");
   const [, collection = "", name = ""] = /^(.*)\/([^/]+)$/.exec(path) ?? [];
@@ -141,7 +141,7 @@ setInterval(() => {
 const server = createServer((request, response) => {
   const chunks: Buffer[] = [];
   request.on("data", (chunk: Buffer) => chunks.push(chunk));
-  request.on("end", () => answer(request, response, Buffer.concat(chunks).toString()));
+  request.on("end", () => respond(request, response, Buffer.concat(chunks).toString()));
 });
 server.listen(port, "127.0.0.1", () => console.log("listening"));
 // Exit when the parent process does.

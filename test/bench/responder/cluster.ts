@@ -5,13 +5,13 @@ import type { Json } from "../../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../../lib/model/endpoint-slice.ts";
 import { type SpeakerLease, serializeSpeakerLease, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
 import { holderJson, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
+import { berthNamespace } from "../../e2e/berth.ts";
 
-export const NAMESPACE = "berth-system";
 export const NODE = "measured";
-const PEER = "asking";
+const PEER = "peer";
 export const INTERFACE = "eth0";
 
-const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`;
+const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases`;
 export const PEER_LEASE = [LEASES, speakerLeaseName(PEER)] as const;
 
 export interface NodeInterface {
@@ -28,7 +28,7 @@ export interface ClusterOptions {
 }
 
 export const FIRST = { 4: "10.77.64.0", 6: "fd77::1:0" } as const;
-export const SUBNETS = ["10.77.0.0/16", "fd77::/64"];
+const SUBNETS = ["10.77.0.0/16", "fd77::/64"];
 const SERVICE = { namespace: "default", name: "web" };
 const BEFORE = "2026-01-01T00:00:00.000000Z";
 
@@ -93,7 +93,7 @@ function leaseObject(node: string, { mac, address4, linkLocal }: NodeInterface):
   const one = { name: INTERFACE, mac, subnets: SUBNETS, carrier: true, linkLocal, address4, addresses: [address4] };
   const meta: SpeakerLease["meta"] = {
     name: speakerLeaseName(node),
-    namespace: NAMESPACE,
+    namespace: berthNamespace,
     uid: `lease-${node}`,
     resourceVersion: "",
     generation: 1,

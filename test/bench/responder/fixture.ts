@@ -2,8 +2,7 @@
  * The network in which the responder is measured: the shipped speaker in one namespace, linked to the generator's
  * namespace, and a third namespace whose kernel replies for its own address.
  *
- *     berth-bench-node: speaker, API ── eth0 ─── eth0 ── berth-bench-ask: generator ── eth1 ─── eth0 ──
- *     berth-bench-kernel
+ *     node (speaker, API server) eth0 ─── eth0 generator eth1 ─── eth0 kernel
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,14 +10,15 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { appDirectory, imageEnvironment, nativeRootFs } from "../../../scripts/image/names.ts";
+import { berthNamespace } from "../../e2e/berth.ts";
 import { inNamespace, run, runOrThrow, waitFor } from "../../lab/host/run.ts";
-import { speakerNodeCommand } from "../speaker-node.ts";
-import { type ClusterOptions, INTERFACE, NAMESPACE, NODE, type NodeInterface } from "./cluster.ts";
+import { monitorProcess, shippedNodeCommand, stopProcess, withNiceness } from "../processes.ts";
+import { type ClusterOptions, INTERFACE, NODE, type NodeInterface } from "./cluster.ts";
 
 const NODE_NS = "berth-bench-node";
-const ASK_NS = "berth-bench-ask";
+const GENERATOR_NS = "berth-bench-generator";
 const KERNEL_NS = "berth-bench-kernel";
-const ASK_CPU = 0;
+const GENERATOR_CPU = 0;
 const SPEAKER_CPU = 1;
 const API_PORT = 6443;
 
@@ -35,14 +35,12 @@ export const SOURCE_ADDRESSES = { arp: "10.77.0.9", nd: "fd77::9", kernel: KERNE
  * it does not affect the figures. On an idle machine this changes nothing.
  */
 function onProcessor(cpu: number): readonly string[] {
-  // With autogroups (sched(7), "The autogroup feature"), the priority must be set on the session.
-  const first = 'echo -20 2>/dev/null >/proc/self/autogroup; exec "$@"';
-  return ["setsid", "sh", "-c", first, "sh", "nice", "--adjustment=-20", "taskset", "--cpu-list", String(cpu)];
+  return withNiceness(-20, ["taskset", "--cpu-list", String(cpu)]);
 }
 
 /** Wraps a command to run in the generator's namespace and on its CPU. */
 export function inGeneratorNamespace(argv: readonly string[]): readonly string[] {
-  return inNamespace(ASK_NS, [...onProcessor(ASK_CPU), ...argv]);
+  return inNamespace(GENERATOR_NS, [...onProcessor(GENERATOR_CPU), ...argv]);
 }
 
 /** Creates the three namespaces and their links, after removing what a killed run left behind. */
@@ -50,23 +48,23 @@ export async function buildNamespaces(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("the responder benchmark needs root to create network namespaces");
   if (availableParallelism() < 2) throw new Error("the responder benchmark needs at least two CPUs");
   await removeNamespaces();
-  for (const ns of [NODE_NS, ASK_NS, KERNEL_NS]) {
+  for (const ns of [NODE_NS, GENERATOR_NS, KERNEL_NS]) {
     await ip("netns", "add", ns);
     await runOrThrow(inNamespace(ns, ["sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0"]));
     await ip("-n", ns, "link", "set", "lo", "up");
   }
-  await cable([ASK_NS, "eth0", peer.mac], [NODE_NS, INTERFACE, node.mac]);
-  await cable([ASK_NS, "eth1", "02:00:00:00:78:02"], [KERNEL_NS, "eth0", "02:00:00:00:78:01"]);
+  await cable([GENERATOR_NS, "eth0", peer.mac], [NODE_NS, INTERFACE, node.mac]);
+  await cable([GENERATOR_NS, "eth1", "02:00:00:00:78:02"], [KERNEL_NS, "eth0", "02:00:00:00:78:01"]);
   await ip("-n", NODE_NS, "addr", "add", `${node.address4}/16`, "dev", INTERFACE);
   await ip("-n", NODE_NS, "addr", "add", "fd77::a/64", "dev", INTERFACE);
-  await ip("-n", ASK_NS, "addr", "add", `${peer.address4}/16`, "dev", "eth0");
-  await ip("-n", ASK_NS, "addr", "add", "fd77::b/64", "dev", "eth0");
-  await ip("-n", ASK_NS, "addr", "add", `${KERNEL_SOURCE}/16`, "dev", "eth1");
+  await ip("-n", GENERATOR_NS, "addr", "add", `${peer.address4}/16`, "dev", "eth0");
+  await ip("-n", GENERATOR_NS, "addr", "add", "fd77::b/64", "dev", "eth0");
+  await ip("-n", GENERATOR_NS, "addr", "add", `${KERNEL_SOURCE}/16`, "dev", "eth1");
   await ip("-n", KERNEL_NS, "addr", "add", `${KERNEL_ADDRESS}/16`, "dev", "eth0");
 }
 
 export async function removeNamespaces(): Promise<void> {
-  for (const ns of [NODE_NS, ASK_NS, KERNEL_NS]) await run(["ip", "netns", "del", ns]);
+  for (const ns of [NODE_NS, GENERATOR_NS, KERNEL_NS]) await run(["ip", "netns", "del", ns]);
 }
 
 type End = readonly [namespace: string, interfaceName: string, mac: string];
@@ -92,7 +90,7 @@ export class MeasuredSpeaker {
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
   readonly #api: ChildProcess;
   #speaker: ChildProcess | undefined;
-  #said: string[] = [];
+  #readPid = (): number => 0;
 
   private constructor(addresses: number) {
     const options: ClusterOptions & { readonly port: number } = { port: API_PORT, addresses, node, peer };
@@ -126,60 +124,47 @@ export class MeasuredSpeaker {
       env: { ...imageEnvironment, PATH: process.env["PATH"] },
     });
     this.#speaker = child;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.#said = [...this.#said, text].slice(-20);
-      });
-    }
+    this.#readPid = monitorProcess("the speaker", child);
   }
 
   /** Throws with the speaker's last output if it has exited. */
   get pid(): number {
-    const child = this.#speaker;
-    if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) {
-      throw new Error(`the speaker exited: ${this.#said.join("")}`);
-    }
-    return child.pid;
+    return this.#readPid();
   }
 
   /** Bytes that the frame worker has allocated on its heap since it began. */
   async allocatedBytes(): Promise<number> {
-    const answer = this.#heard("allocatedBytes");
+    const message = this.#nextMessage("allocatedBytes");
     this.#speaker?.send({ heap: true });
-    return (await answer).allocatedBytes;
+    return (await message).allocatedBytes;
   }
 
   /** Blocks the main thread, and resolves once the block has begun. `ended` gives its start and end times. */
   async block(blockMs: number) {
-    const ended = this.#heard("blockedToMs", blockMs + 10_000);
-    const begun = this.#heard("blockingSinceMs");
+    const ended = this.#nextMessage("blockedToMs", blockMs + 10_000);
+    const begun = this.#nextMessage("blockingSinceMs");
     this.#speaker?.send({ blockMs });
     await begun;
     return { ended };
   }
 
-  async #heard<Key extends string>(key: Key, timeoutMs = 10_000) {
-    type Fitting = Extract<FromInside, Readonly<Record<Key, number>>>;
-    return new Promise<Fitting>((resolve, reject) => {
+  async #nextMessage<Key extends string>(key: Key, timeoutMs = 10_000) {
+    type Matching = Extract<FromInside, Readonly<Record<Key, number>>>;
+    return new Promise<Matching>((resolve, reject) => {
       const child = this.#speaker;
       const timer = setTimeout(() => reject(new Error(`the speaker did not report ${key}`)), timeoutMs);
       const listen = (message: unknown): void => {
         if (typeof message !== "object" || message === null || !(key in message)) return;
         clearTimeout(timer);
         child?.off("message", listen);
-        resolve(message as Fitting);
+        resolve(message as Matching);
       };
       child?.on("message", listen);
     });
   }
 
   async stop(): Promise<void> {
-    for (const child of [this.#speaker, this.#api]) {
-      if (child === undefined || child.exitCode !== null || child.signalCode !== null) continue;
-      const exited = new Promise((resolve) => child.once("exit", resolve));
-      child.kill("SIGKILL");
-      await exited;
-    }
+    for (const child of [this.#speaker, this.#api]) if (child !== undefined) await stopProcess(child);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }
@@ -187,11 +172,11 @@ export class MeasuredSpeaker {
 /** As in deploy/parts/4-speaker.yaml: root with no capability except NET_RAW, and the same Node.js flags. */
 function speakerCommand(kubeconfig: string): string[] {
   const inside = fileURLToPath(new URL("inside.mjs", import.meta.url));
-  const flags = ["--node-name", NODE, "--namespace", NAMESPACE, "--kubeconfig", kubeconfig];
+  const flags = ["--node-name", NODE, "--namespace", berthNamespace, "--kubeconfig", kubeconfig];
   return [
     ...onProcessor(SPEAKER_CPU),
     ...["setpriv", "--bounding-set=-all,+net_raw", "--inh-caps=-all,+net_raw", "--no-new-privs"],
-    ...speakerNodeCommand(),
+    ...shippedNodeCommand("speaker"),
     ...["--import", inside, join(nativeRootFs, appDirectory, "speaker.js"), ...flags],
   ];
 }

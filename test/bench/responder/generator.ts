@@ -18,7 +18,7 @@ export interface GeneratorReport {
 }
 
 export interface GeneratorOptions {
-  readonly asked: RequestKind;
+  readonly kind: RequestKind;
   readonly addresses: number;
   /** If 0, frames are sent without waiting for replies. */
   readonly inFlight: number;
@@ -39,20 +39,20 @@ export class Generator {
     return new Generator(await goProgram(directory, "generator", progressLogger("bench")));
   }
 
-  async ask({ asked, addresses, inFlight, forMs }: GeneratorOptions): Promise<GeneratorReport> {
-    const first = asked === "kernel" ? KERNEL_ADDRESS : FIRST[asked === "arp" ? 4 : 6];
+  async send({ kind, addresses, inFlight, forMs }: GeneratorOptions): Promise<GeneratorReport> {
+    const first = kind === "kernel" ? KERNEL_ADDRESS : FIRST[kind === "arp" ? 4 : 6];
     const argv = [
       this.path,
       ...[
         "-interface",
-        asked === "kernel" ? "eth1" : "eth0",
+        kind === "kernel" ? "eth1" : "eth0",
         "-source",
-        SOURCE_ADDRESSES[asked === "nd-unicast" ? "nd" : asked],
+        SOURCE_ADDRESSES[kind === "nd-unicast" ? "nd" : kind],
         "-first",
         first,
       ],
       ...["-count", String(addresses), "-in-flight", String(inFlight), "-for", `${forMs}ms`],
-      ...(asked === "nd-unicast" ? ["-unicast", NODE_MAC] : []),
+      ...(kind === "nd-unicast" ? ["-unicast", NODE_MAC] : []),
     ];
     return JSON.parse(await runOrThrow(inGeneratorNamespace(argv), { timeoutMs: forMs + 60_000 })) as GeneratorReport;
   }

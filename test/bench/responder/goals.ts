@@ -11,13 +11,13 @@ const ABOVE_KERNEL_US = 40;
 const HEAP_BYTES = 16;
 
 export const KERNEL_SINGLE = "responder/kernel/1";
-const FAST: readonly string[] = ["responder/arp/64", "responder/nd/64"];
-const PROMPT: readonly string[] = ["responder/arp/1", "responder/nd/1"];
+const THROUGHPUT_FIGURES: readonly string[] = ["responder/arp/64", "responder/nd/64"];
+const LATENCY_FIGURES: readonly string[] = ["responder/arp/1", "responder/nd/1"];
 
 /** Returns `names` plus the baselines that they need: the generator's maximum rate and the kernel's latency. */
 export function withBaselines(names: ReadonlySet<string>): ReadonlySet<string> {
-  const isPrompt = PROMPT.some((name) => names.has(name));
-  return new Set([SINGLE.generator, ...names, ...(isPrompt ? [KERNEL_SINGLE] : [])]);
+  const hasLatencyFigure = LATENCY_FIGURES.some((name) => names.has(name));
+  return new Set([SINGLE.generator, ...names, ...(hasLatencyFigure ? [KERNEL_SINGLE] : [])]);
 }
 
 /** Describes the goals that a figure missed. Returns undefined if it has no goals. */
@@ -32,8 +32,8 @@ export function missedGoals(
   const atMost = (value: number, most: number, unit: string): readonly string[] =>
     value <= most ? [] : [`${value} ${unit}, expected at most ${most}`];
   if (name === SINGLE.generator) return atLeast(GENERATOR_PER_SECOND);
-  if (FAST.includes(name)) return atLeast(REPLIES_PER_SECOND);
-  if (PROMPT.includes(name)) return atMost(also["p50Us"] ?? Number.NaN, kernelP50Us + ABOVE_KERNEL_US, "us");
+  if (THROUGHPUT_FIGURES.includes(name)) return atLeast(REPLIES_PER_SECOND);
+  if (LATENCY_FIGURES.includes(name)) return atMost(also["p50Us"] ?? Number.NaN, kernelP50Us + ABOVE_KERNEL_US, "us");
   if (name !== SINGLE.heap) return undefined;
   return [median, also["nd"] ?? Number.NaN].flatMap((bytes) => atMost(bytes, HEAP_BYTES, "bytes"));
 }

@@ -5,13 +5,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../lab/host/run.ts";
-import { cpuSeconds } from "../cpu-time.ts";
 import { formatFigure, type Measurement, medianOf, percentile, runs, tenths } from "../figures.ts";
-import { memoryOfProcess } from "../memory.ts";
+import { cpuSeconds, memoryOfProcess } from "../processes.ts";
 import { buildNamespaces, MeasuredSpeaker, removeNamespaces } from "./fixture.ts";
 import { Generator } from "./generator.ts";
 import { KERNEL_SINGLE, missedGoals, withBaselines } from "./goals.ts";
-import { ADDRESSES, memoryName, type Round, SINGLE, SIZES, summary, workloadsFor } from "./plan.ts";
+import { ADDRESSES, memoryName, type Round, SINGLE, SIZES, summary, type Workload, workloadsFor } from "./plan.ts";
 
 const ROUNDS = 5;
 const ROUND_MS = 1_000;
@@ -50,18 +49,18 @@ export async function measureResponder(requested: ReadonlySet<string>): Promise<
   try {
     for (const addresses of SIZES) {
       const isUsual = addresses === ADDRESSES;
-      const asked = workloadsFor(addresses, wanted);
+      const chosen = workloadsFor(addresses, wanted);
       const single = isUsual ? Object.values(SINGLE).filter((name) => wanted.has(name)) : [];
       const isNamed = (name: string): boolean => requested.has(name);
-      if (![...asked.map(({ name }) => name), ...single, memoryName(addresses)].some(isNamed)) continue;
+      if (![...chosen.map(({ name }) => name), ...single, memoryName(addresses)].some(isNamed)) continue;
       console.error(`bench: responder with ${addresses} addresses of each family`);
       const speaker = await MeasuredSpeaker.start(addresses);
       try {
         const session = new Session(generator, speaker, addresses);
         await session.settle();
-        if (!isShown) print(SINGLE.generator, "frames/s", await session.blast());
+        if (!isShown) print(SINGLE.generator, "frames/s", await session.generatorRate());
         isShown = true;
-        for (const [name, rounds] of await session.rounds(asked)) print(name, "replies/s", summary(rounds));
+        for (const [name, rounds] of await session.rounds(chosen)) print(name, "replies/s", summary(rounds));
         if (single.includes(SINGLE.cpu)) print(SINGLE.cpu, "ms/100000", await session.cpu());
         if (single.includes(SINGLE.heap)) print(SINGLE.heap, "B/reply", await session.heap());
         if (single.includes(SINGLE.blocked)) print(SINGLE.blocked, "replies/s", await session.blocked());
@@ -74,8 +73,6 @@ export async function measureResponder(requested: ReadonlySet<string>): Promise<
     await removeNamespaces();
   }
 }
-
-type Questions = ReturnType<typeof workloadsFor>;
 
 class Session {
   readonly #generator: Generator;
@@ -90,13 +87,16 @@ class Session {
 
   /** Waits until every address gets a reply and the speaker is idle. */
   async settle(): Promise<void> {
-    const sweep = async (asked: "arp" | "nd"): Promise<boolean> => {
-      const told = await this.#ask(asked, 64, 0);
-      return told.replies === this.#addresses;
+    const sweep = async (kind: "arp" | "nd"): Promise<boolean> => {
+      const report = await this.#send(kind, 64, 0);
+      return report.replies === this.#addresses;
     };
-    const answered = async (): Promise<true | undefined> =>
+    const hasAllReplies = async (): Promise<true | undefined> =>
       this.#speaker.pid > 0 && (await sweep("arp")) && (await sweep("nd")) ? true : undefined;
-    await waitFor(`a reply for each of ${this.#addresses} addresses`, answered, { timeoutMs: 120_000, everyMs: 500 });
+    await waitFor(`a reply for each of ${this.#addresses} addresses`, hasAllReplies, {
+      timeoutMs: 120_000,
+      everyMs: 500,
+    });
     const idle = async (): Promise<true | undefined> => {
       const { cpuS } = await this.#timed(() => sleep(1_000));
       return cpuS < 0.1 ? true : undefined;
@@ -105,32 +105,32 @@ class Session {
   }
 
   /** Measures the frames per second that the generator can send when it does not wait for replies. */
-  async blast(): Promise<Measurement> {
+  async generatorRate(): Promise<Measurement> {
     const samples: number[] = [];
-    for (let round = 0; round < runs(ROUNDS); round += 1) samples.push((await this.#ask("arp", 0)).perSecond);
+    for (let round = 0; round < runs(ROUNDS); round += 1) samples.push((await this.#send("arp", 0)).perSecond);
     return { samples };
   }
 
   /** Runs every workload once per round. */
-  async rounds(asked: Questions): Promise<ReadonlyMap<string, readonly Round[]>> {
-    const taken = new Map<string, Round[]>();
+  async rounds(workloads: readonly Workload[]): Promise<ReadonlyMap<string, readonly Round[]>> {
+    const results = new Map<string, Round[]>();
     const times = runs(ROUNDS);
-    for (let round = 1; asked.length > 0 && round <= times; round += 1) {
+    for (let round = 1; workloads.length > 0 && round <= times; round += 1) {
       console.error(`bench: responder, ${this.#addresses} addresses, round ${round} of ${times}`);
-      for (const one of asked) {
-        const { value: told, cpuS } = await this.#timed(() => this.#generator.ask({ ...one, forMs: ROUND_MS }));
-        const rounds = taken.get(one.name) ?? [];
-        taken.set(one.name, rounds);
-        rounds.push(one.asked === "kernel" ? told : { ...told, cpuS });
+      for (const one of workloads) {
+        const { value: report, cpuS } = await this.#timed(() => this.#generator.send({ ...one, forMs: ROUND_MS }));
+        const rounds = results.get(one.name) ?? [];
+        results.set(one.name, rounds);
+        rounds.push(one.kind === "kernel" ? report : { ...report, cpuS });
       }
     }
-    return taken;
+    return results;
   }
 
   /** Measures the whole speaker's CPU milliseconds per 100,000 replies, with 64 requests in flight. */
   async cpu(): Promise<Measurement> {
-    const per = async (asked: "arp" | "nd"): Promise<number> => {
-      const { value, cpuS } = await this.#timed(() => this.#ask(asked, 64));
+    const per = async (kind: "arp" | "nd"): Promise<number> => {
+      const { value, cpuS } = await this.#timed(() => this.#send(kind, 64));
       return (cpuS * 1000 * 100_000) / value.replies;
     };
     const samples: number[] = [];
@@ -147,15 +147,15 @@ class Session {
    * work.
    */
   async heap(): Promise<Measurement> {
-    const over = async (asked: "arp" | "nd", inFlight: number, replies: number): Promise<number> => {
+    const over = async (kind: "arp" | "nd", inFlight: number, replies: number): Promise<number> => {
       // Warm up first, because code allocates until it has been compiled.
-      for (let round = 0; round < WARM_ROUNDS; round += 1) await this.#ask(asked, inFlight);
+      for (let round = 0; round < WARM_ROUNDS; round += 1) await this.#send(kind, inFlight);
       const before = await this.#speaker.allocatedBytes();
-      let answered = 0;
-      for (let round = 0; answered < replies && round < HEAP_ROUNDS_MAX; round += 1) {
-        answered += (await this.#ask(asked, inFlight)).replies;
+      let received = 0;
+      for (let round = 0; received < replies && round < HEAP_ROUNDS_MAX; round += 1) {
+        received += (await this.#send(kind, inFlight)).replies;
       }
-      return ((await this.#speaker.allocatedBytes()) - before) / answered;
+      return ((await this.#speaker.allocatedBytes()) - before) / received;
     };
     const arp = await over("arp", 64, HEAP_REPLIES);
     const nd = await over("nd", 64, HEAP_REPLIES);
@@ -168,25 +168,25 @@ class Session {
     const rounds: Round[] = [];
     const free: Round[] = [];
     for (let round = 0; round < runs(ROUNDS); round += 1) {
-      free.push(await this.#ask("arp", 64));
+      free.push(await this.#send("arp", 64));
       const { ended } = await this.#speaker.block(BLOCK_MS);
-      const told = await this.#ask("arp", 64);
+      const report = await this.#send("arp", 64);
       const { blockedFromMs, blockedToMs } = await ended;
-      if (told.beganMs < blockedFromMs || told.endedMs > blockedToMs) {
+      if (report.beganMs < blockedFromMs || report.endedMs > blockedToMs) {
         throw new Error(
-          `the requests (${told.beganMs} to ${told.endedMs}) were not all sent while the main thread was blocked (${blockedFromMs} to ${blockedToMs})`,
+          `the requests (${report.beganMs} to ${report.endedMs}) were not all sent while the main thread was blocked (${blockedFromMs} to ${blockedToMs})`,
         );
       }
-      rounds.push(told);
+      rounds.push(report);
     }
     const { also } = summary(free);
     const replies = rounds.reduce((sum, one) => sum + one.replies, 0);
     const measured = summary(rounds);
-    const beside = {
+    const unblocked = {
       free: tenths(medianOf(free, (one) => one.perSecond)),
       freeP99Us: also?.["p99Us"] ?? Number.NaN,
     };
-    return { samples: measured.samples, also: { ...measured.also, replies, ...beside } };
+    return { samples: measured.samples, also: { ...measured.also, replies, ...unblocked } };
   }
 
   async memory(): Promise<Measurement> {
@@ -194,8 +194,8 @@ class Session {
     return { samples: [rss], also: { anon: tenths(anon) } };
   }
 
-  #ask(asked: "arp" | "nd", inFlight: number, forMs = ROUND_MS) {
-    return this.#generator.ask({ asked, inFlight, forMs, addresses: this.#addresses });
+  #send(kind: "arp" | "nd", inFlight: number, forMs = ROUND_MS) {
+    return this.#generator.send({ kind, inFlight, forMs, addresses: this.#addresses });
   }
 
   /** Returns the action's result and the CPU time that the speaker's threads used meanwhile. */

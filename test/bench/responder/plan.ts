@@ -10,7 +10,7 @@ export type RequestKind = "arp" | "nd" | "nd-unicast" | "kernel";
 /** A workload: the kind of request, how many are in flight, and for how many addresses. */
 export interface Workload {
   readonly name: string;
-  readonly asked: RequestKind;
+  readonly kind: RequestKind;
   readonly inFlight: number;
   readonly addresses: number;
 }
@@ -23,18 +23,18 @@ const IN_FLIGHT = [1, 64, 512];
 /** Ordered so that figures that are compared are measured within seconds of each other. */
 export const workloads: readonly Workload[] = [
   ...IN_FLIGHT.flatMap((inFlight) =>
-    (["kernel", "arp", "nd", "nd-unicast"] as const).map((asked) => ({
-      name: `responder/${asked}/${inFlight}`,
-      asked,
+    (["kernel", "arp", "nd", "nd-unicast"] as const).map((kind) => ({
+      name: `responder/${kind}/${inFlight}`,
+      kind,
       inFlight,
-      addresses: asked === "kernel" ? 1 : ADDRESSES,
+      addresses: kind === "kernel" ? 1 : ADDRESSES,
     })),
   ),
   ...OTHER_ADDRESSES.flatMap((addresses) =>
     IN_FLIGHT.flatMap((inFlight) =>
-      (["arp", "nd", "nd-unicast"] as const).map((asked) => ({
-        name: `responder/${asked}/${inFlight}/${addresses}`,
-        asked,
+      (["arp", "nd", "nd-unicast"] as const).map((kind) => ({
+        name: `responder/${kind}/${inFlight}/${addresses}`,
+        kind,
         inFlight,
         addresses,
       })),
@@ -45,7 +45,7 @@ export const workloads: readonly Workload[] = [
 /** Returns the workloads for a speaker with this many addresses. The kernel's run with the default number. */
 export function workloadsFor(addresses: number, wanted: ReadonlySet<string>): readonly Workload[] {
   const here = (one: Workload): boolean =>
-    one.asked === "kernel" ? addresses === ADDRESSES : one.addresses === addresses;
+    one.kind === "kernel" ? addresses === ADDRESSES : one.addresses === addresses;
   return workloads.filter((one) => here(one) && wanted.has(one.name));
 }
 

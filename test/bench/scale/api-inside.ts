@@ -20,14 +20,14 @@ import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { waitFor } from "../../lab/host/run.ts";
 import { ApiServer, prepareNamespace } from "../burst/api-server.ts";
 import { MeasuredController } from "../burst/controller.ts";
-import { cpuSeconds } from "../cpu-time.ts";
-import { formatFigure, type Measurement, tenths } from "../figures.ts";
+import { formatFigure, type Measurement, sum, tenths } from "../figures.ts";
+import { cpuSeconds } from "../processes.ts";
 import { API_SCALE, type ClusterSize } from "./api.ts";
 import { createCluster, LEASES_PATH, nodeName, ROUTER, SERVICES, startKubelets } from "./api-cluster.ts";
 import { longestGapSeconds, type SpeakerHistory, secondsUntilFirst } from "./api-history.ts";
 import { slowClockFlag } from "./api-slow-clock.ts";
 
-const REST_S = 9;
+const IDLE_S = 9;
 /** One renewal interval, so that each sample has one renewal by each speaker. */
 const SAMPLE_S = 3;
 const START_LIMIT_MS = 60_000;
@@ -44,7 +44,6 @@ const nodeFlags = [slowClockFlag(size.slowdown)];
 const processes: ChildProcess[] = [];
 
 const nowMs = (): number => Date.now() / size.slowdown;
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** The bytes that a process has read and written, which are nearly all TLS records; see proc_pid_io(5). */
 function megabytesOf(pid: number | undefined): number {
@@ -55,12 +54,12 @@ function megabytesOf(pid: number | undefined): number {
 const speakerMegabytes = (): number => sum(processes.map(({ pid }) => megabytesOf(pid)));
 
 async function readHistories(): Promise<readonly SpeakerHistory[]> {
-  const ask = async (child: ChildProcess): Promise<SpeakerHistory[]> => {
+  const requestHistories = async (child: ChildProcess): Promise<SpeakerHistory[]> => {
     child.send("report");
     const [histories] = await once(child, "message", { signal: AbortSignal.timeout(START_LIMIT_MS) });
     return histories;
   };
-  return (await Promise.all(processes.map(ask))).flat();
+  return (await Promise.all(processes.map(requestHistories))).flat();
 }
 
 /** Polls until every node's speaker meets the condition, or for `limitMs`. Returns how many do not. */
@@ -89,7 +88,7 @@ async function readCounters(server: ApiServer) {
 }
 
 async function startController(server: ApiServer): Promise<MeasuredController> {
-  const controller = await MeasuredController.start(server, nodeFlags);
+  const controller = MeasuredController.start(server, nodeFlags);
   await controller.settled(SERVICES);
   return controller;
 }
@@ -122,12 +121,12 @@ async function untilSessionsAreReported(admin: KubeApi): Promise<void> {
 }
 
 /** The samples are the traffic of the speakers and one controller replica, in both directions. */
-async function measureRest(server: ApiServer, controller: MeasuredController): Promise<Measurement> {
+async function measureIdle(server: ApiServer, controller: MeasuredController): Promise<Measurement> {
   const before = await readCounters(server);
   const controllerBefore = { megabytes: megabytesOf(controller.pid), cpuS: cpuSeconds(controller.pid) };
   const traffic = (): number => speakerMegabytes() + megabytesOf(controller.pid);
   const samples: number[] = [];
-  while (samples.length < REST_S / SAMPLE_S) {
+  while (samples.length < IDLE_S / SAMPLE_S) {
     const [startedMs, megabytes] = [nowMs(), traffic()];
     await sleep(SAMPLE_S * 1_000 * size.slowdown);
     samples.push(((traffic() - megabytes) * 1_000) / (nowMs() - startedMs));
@@ -210,7 +209,7 @@ try {
     ({ watchingMs, isInLayer2 }, index) => watchingMs.length > 0 && isInLayer2 === index < size.layer2Nodes,
   );
   await untilSessionsAreReported(admin);
-  const { samples, also } = await measureRest(server, controller);
+  const { samples, also } = await measureIdle(server, controller);
   console.log(
     formatFigure({
       name: `${name}/rest`,

@@ -3,22 +3,21 @@
  * process of its own with the Node.js flags of its manifest, against an API server in memory.
  */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { shippedNodeCommand } from "../processes.ts";
 
 const PREFIX = "scale/bgp/";
-const PROGRAMS = { speaker: "4-speaker.yaml", controller: "3-controller.yaml" } as const;
-const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));
+const PROGRAMS = ["speaker", "controller"] as const;
 
-export const bgpScaleNames: readonly string[] = Object.keys(PROGRAMS).map((program) => `${PREFIX}${program}`);
+export const bgpScaleNames: readonly string[] = PROGRAMS.map((program) => `${PREFIX}${program}`);
 
 export function measureBgpScale(chosen: ReadonlySet<string>): void {
-  for (const [program, manifest] of Object.entries(PROGRAMS)) {
+  const script = fileURLToPath(new URL("bgp-process.ts", import.meta.url));
+  for (const program of PROGRAMS) {
     if (!chosen.has(`${PREFIX}${program}`)) continue;
-    const text = readFileSync(pathOf(`../../../deploy/parts/${manifest}`), "utf8");
-    const flags = /command:\n(.*?)\/app\//s.exec(text)?.[1]?.match(/--\S+/g) ?? [];
+    const [, ...flags] = shippedNodeCommand(program);
     for (const addresses of ["500", "5000"]) {
-      const args = [...flags, "--expose-gc", pathOf("bgp-process.ts"), program, addresses];
+      const args = [...flags, "--expose-gc", script, program, addresses];
       execFileSync(process.execPath, args, { stdio: "inherit" });
     }
   }

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { formatFigure, percentile } from "../figures.ts";
-import { speakerNodeCommand } from "../speaker-node.ts";
+import { shippedNodeCommand } from "../processes.ts";
 import type { Shape } from "./speaker-cluster.ts";
 import type { Result } from "./speaker-process.ts";
 
@@ -31,7 +31,7 @@ export function measureSpeakerScale(chosen: ReadonlySet<string>): void {
   const script = fileURLToPath(new URL("speaker-process.ts", import.meta.url));
   for (const [name, [mode, { nodes, speakers, addresses, services }]] of Object.entries(CASES)) {
     if (!chosen.has(name)) continue;
-    const [, ...flags] = speakerNodeCommand();
+    const [, ...flags] = shippedNodeCommand("speaker");
     const args = [...flags, "--expose-gc", script, mode, ...[nodes, speakers, addresses].map(String), services];
     const output = execFileSync(process.execPath, args, { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
     for (const line of output.trim().split("\n")) {

@@ -60,7 +60,7 @@ function burst({ berth, pool: name }: Cycle, policy: "Cluster" | "Local", port: 
       ports: [port],
       families: "RequireDualStack",
       annotations: { "berth.dev/pool": name },
-      app: index % 2 === 0 ? SERVING : "nobody",
+      app: index % 2 === 0 ? SERVING : "none",
     });
   return berth.apply(...numbers.map(one));
 }
@@ -108,9 +108,9 @@ async function forceLeaderChange({ berth }: Cycle): Promise<void> {
   }
 }
 
-const acts: Readonly<Record<string, (scene: Cycle) => Promise<void>>> = {
-  create: (scene) => burst(scene, "Cluster", 80),
-  update: (scene) => burst(scene, "Local", 81),
+const ACTIONS: Readonly<Record<string, (cycle: Cycle) => Promise<void>>> = {
+  create: (cycle) => burst(cycle, "Cluster", 80),
+  update: (cycle) => burst(cycle, "Local", 81),
   delete: removeSome,
   pool: ({ berth, pool: name }) => berth.apply(pool(name, OTHER_RANGES, { autoAssign: false, l2 })),
   speaker: killSpeaker,
@@ -119,15 +119,15 @@ const acts: Readonly<Record<string, (scene: Cycle) => Promise<void>>> = {
 };
 
 /** Runs every action once in random order, and returns their names with the seconds that each took. */
-export async function runActions(scene: Cycle): Promise<readonly string[]> {
-  const drawn = Object.entries(acts)
-    .map(([name, act]) => ({ name, act, at: scene.random() }))
+export async function runActions(cycle: Cycle): Promise<readonly string[]> {
+  const shuffled = Object.entries(ACTIONS)
+    .map(([name, act]) => ({ name, act, at: cycle.random() }))
     .sort((a, b) => a.at - b.at);
-  const told: string[] = [];
-  for (const { name, act } of drawn) {
+  const durations: string[] = [];
+  for (const { name, act } of shuffled) {
     const startedMs = performance.now();
-    await act(scene);
-    told.push(`${name} ${Math.round((performance.now() - startedMs) / 1_000)} s`);
+    await act(cycle);
+    durations.push(`${name} ${Math.round((performance.now() - startedMs) / 1_000)} s`);
   }
-  return told;
+  return durations;
 }

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";
 import { isAlive, type ProcessId } from "../../lab/host/processes.ts";
 import { tenths } from "../figures.ts";
-import { memoryOfProcess } from "../memory.ts";
+import { memoryOfProcess } from "../processes.ts";
 import type { Reading } from "./growth.ts";
 
 const PORTS = { controller: 7472, speaker: 7473 } as const;

@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
-import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
+import { backend, manualPool, namespace, service } from "../../e2e/manifests.ts";
 import { failuresOf } from "../../lab/network/spawned.ts";
 import { type Figure, formatFigure, type Measurement, tenths } from "../figures.ts";
 import { beginCycle, endCycle, ns, runActions, SERVING, VICTIM } from "./actions.ts";
@@ -39,7 +39,7 @@ async function build(berth: Berth): Promise<readonly string[]> {
   const annotations = { "berth.dev/pool": ns };
   await berth.apply(
     namespace(ns),
-    pool(ns, ["10.99.0.242/31", "fd99::242/127"], { autoAssign: false }),
+    manualPool(ns, ["10.99.0.242/31", "fd99::242/127"]),
     backend(SERVING, ["n1", "n2", "n3"], ns),
     service(SERVING, { namespace: ns, annotations, families: "RequireDualStack" }),
   );
@@ -79,23 +79,25 @@ async function measureSoak(berth: Berth, name: string, minutes: number): Promise
   const startedMs = performance.now();
   const warm: Readings[] = [];
   const failed = { lost: 0, cut: 0 };
-  let past = 0;
-  let told = 0;
-  for (let cycle = 1; past < minutes || warm.length < READINGS_MIN; cycle += 1) {
-    const scene = { berth, random, pool: `soak-${cycle}` };
-    await beginCycle(scene);
-    const order = await runActions(scene);
-    await endCycle(scene, addresses.length);
+  let elapsedMinutes = 0;
+  let printedMinutes = 0;
+  for (let cycles = 1; elapsedMinutes < minutes || warm.length < READINGS_MIN; cycles += 1) {
+    const cycle = { berth, random, pool: `soak-${cycles}` };
+    await beginCycle(cycle);
+    const order = await runActions(cycle);
+    await endCycle(cycle, addresses.length);
     const { lost, cut } = await runIdlePeriod(berth, addresses);
     failed.lost += lost;
     failed.cut += cut;
     const now = await readAll(berth, programs);
-    past = (performance.now() - startedMs) / MINUTE_MS;
-    if (past >= minutes * WARM_UP) warm.push(now);
-    console.error(`bench: ${name} at ${tenths(past)} minutes: ${order.join(", ")}; ${lost} lost, ${cut} cut`);
-    if (past - told < minutes / PROGRESS_LINES) continue;
-    told = past;
-    console.log(JSON.stringify({ name: `${name}/progress`, minutes: tenths(past), cycles: cycle, ...failed, ...now }));
+    elapsedMinutes = (performance.now() - startedMs) / MINUTE_MS;
+    if (elapsedMinutes >= minutes * WARM_UP) warm.push(now);
+    console.error(`bench: ${name} at ${tenths(elapsedMinutes)} minutes: ${order.join(", ")}; ${lost} lost, ${cut} cut`);
+    if (elapsedMinutes - printedMinutes < minutes / PROGRESS_LINES) continue;
+    printedMinutes = elapsedMinutes;
+    console.log(
+      JSON.stringify({ name: `${name}/progress`, minutes: tenths(elapsedMinutes), cycles, ...failed, ...now }),
+    );
   }
   return summaryOf(name, warm, failed);
 }

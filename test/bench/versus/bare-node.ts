@@ -10,8 +10,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer } from "node:tls";
 import { imageEnvironment, root } from "../../../scripts/image/names.ts";
-import { memoryOfProcess } from "../memory.ts";
-import { speakerNodeCommand } from "../speaker-node.ts";
+import { memoryOfProcess, shippedNodeCommand } from "../processes.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** V8 shrinks an idle heap about eight seconds after the start. */
@@ -25,7 +24,7 @@ export async function measureBareNode(): Promise<{ anonymousMiB: number }> {
   const server = createServer({ key, cert }, (socket) => socket.on("error", () => {}).resume());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
-  const [node, ...flags] = speakerNodeCommand();
+  const [node, ...flags] = shippedNodeCommand("speaker");
   const args = [...flags, join(import.meta.dirname, "bare-node.cjs"), String(port), fixture("new-ca.pem")];
   const child = spawn(node, args, { env: imageEnvironment, stdio: ["ignore", "ignore", "inherit"] });
   try {

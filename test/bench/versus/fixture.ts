@@ -3,9 +3,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { type ServiceOptions, service } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
-import type { Connection } from "../burst/connection.ts";
-import { cpuSeconds } from "../cpu-time.ts";
-import type { Product } from "./products.ts";
+import type { ApiClient } from "../api-client.ts";
+import { cpuSeconds } from "../processes.ts";
+import type { Product } from "../products.ts";
+import { type PoolSpec, podsOf } from "../products.ts";
 import type { Figures } from "./table.ts";
 
 /** The Deployment that all Services select. It has a pod on every node. */
@@ -14,17 +15,27 @@ const SERVICES_PATH = "/api/v1/namespaces/default/services";
 /** An API server that uses less CPU than this, in cores, has no backlog. Idle, it uses about 0.05. */
 const QUIET_CORES = 0.15;
 
-interface PodList {
-  readonly items: readonly { readonly metadata: { name: string }; readonly spec: { nodeName: string } }[];
-}
+/** The nodes' subnet is too small for hundreds of Services, so this pool names its interface. */
+export const LARGE_POOL = { name: "large", first: "10.99.4.0", prefixLength: 23, size: 512 } as const;
+
+export const POOLS: readonly PoolSpec[] = [
+  // In the nodes' subnet, so that clients can connect.
+  { name: "default", addresses: ["10.99.0.160-10.99.0.249"] },
+  {
+    name: LARGE_POOL.name,
+    addresses: [`${LARGE_POOL.first}/${LARGE_POOL.prefixLength}`],
+    autoAssign: false,
+    interfaces: ["eth0"],
+  },
+];
 
 export class VersusFixture {
   readonly berth: Berth;
   readonly lab: Lab;
   readonly product: Product;
-  readonly #api: Connection;
+  readonly #api: ApiClient;
 
-  constructor(berth: Berth, product: Product, api: Connection) {
+  constructor(berth: Berth, product: Product, api: ApiClient) {
     this.berth = berth;
     this.lab = berth.lab;
     this.product = product;
@@ -51,9 +62,8 @@ export class VersusFixture {
   }
 
   async pids(component: "controller" | "speaker"): Promise<readonly number[]> {
-    const { namespace, componentLabel } = this.product;
-    const selector = encodeURIComponent(`${componentLabel}=${component}`);
-    const { items } = await this.lab.get<PodList>(`/api/v1/namespaces/${namespace}/pods?labelSelector=${selector}`);
+    const { namespace } = this.product;
+    const items = await podsOf(this.lab, this.product, component);
     const processes = await Promise.all(
       items.map(({ metadata, spec }) => this.lab.processesOf({ node: spec.nodeName, pod: metadata.name, namespace })),
     );

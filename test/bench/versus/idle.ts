@@ -1,7 +1,7 @@
 /** The CPU and memory of new processes, while one Service is announced and nothing changes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { cpuSeconds } from "../cpu-time.ts";
-import { memoryOfProcess } from "../memory.ts";
+import { sum } from "../figures.ts";
+import { cpuSeconds, memoryOfProcess } from "../processes.ts";
 import type { VersusFixture } from "./fixture.ts";
 import type { Figures } from "./table.ts";
 
@@ -24,7 +24,7 @@ export function measureIdle(fixture: VersusFixture): Promise<Figures> {
     await sleep(SETTLE_MS);
     const [speakerCpu, controllerCpu] = await Promise.all([millicoresOf(speakers), millicoresOf(controllers)]);
     const [speaker, controller] = [speakers.map(memoryOfProcess), controllers.map(memoryOfProcess)];
-    const total = (values: readonly number[]) => ({ samples: [values.reduce((sum, value) => sum + value, 0)] });
+    const total = (values: readonly number[]) => ({ samples: [sum(values)] });
     return {
       "idle/speaker/cpu": { samples: speakerCpu },
       "idle/speaker/anonymous": { samples: speaker.map(({ anon }) => anon) },

@@ -6,13 +6,13 @@
  */
 import { apiGet } from "../../lab/cluster/api-probe.ts";
 import { decodeFrame } from "../../lab/network/frames.ts";
-import { cpuSeconds } from "../cpu-time.ts";
+import { parseRequestCounts, requestsPerService } from "../api-requests.ts";
 import { type Measurement, medianOf, runs, tenths } from "../figures.ts";
 import { claimsOf } from "../matrix/claims.ts";
+import { cpuSeconds } from "../processes.ts";
 import { Generator, type GeneratorReport } from "../responder/generator.ts";
-import { parseRequestCounts, requestsPerService } from "./api-requests.ts";
 import type { VersusFixture } from "./fixture.ts";
-import { LARGE_POOL } from "./products.ts";
+import { LARGE_POOL } from "./fixture.ts";
 import type { Figures } from "./table.ts";
 
 const NAMES = Array.from({ length: 500 }, (_, index) => `s${index}`);
@@ -61,7 +61,8 @@ async function deleteAll(fixture: VersusFixture): Promise<number> {
   const startMs = Date.now();
   for (const name of NAMES) await fixture.deleteService(name);
   const deletedMs = async () => {
-    const { status } = await lab.get<{ status: { assignedIPv4: number } }>(product.largePoolPath);
+    const path = `${product.poolsPath}/${LARGE_POOL.name}`;
+    const { status } = await lab.get<{ status: { assignedIPv4: number } }>(path);
     const nowMs = Date.now();
     return status.assignedIPv4 === 0 && (await countReplies(fixture)) === 0 ? nowMs : undefined;
   };

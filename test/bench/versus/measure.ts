@@ -2,22 +2,22 @@
  * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API server.
  * The JSON lines are followed by a Markdown table, on standard error.
  */
-import { Berth, manifestPath } from "../../e2e/berth.ts";
+import { Berth } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
 import { uninstallMetallb } from "../../e2e/metallb.ts";
 import { prepareMetallb } from "../../lab/addons/metallb.ts";
 import { withLab } from "../../lab/shared.ts";
-import { Connection } from "../burst/connection.ts";
+import { ApiClient } from "../api-client.ts";
 import { formatFigure, type Measurement } from "../figures.ts";
+import { berthProduct, metallbProduct } from "../products.ts";
 import { Generator } from "../responder/generator.ts";
 import { measureBareNode } from "./bare-node.ts";
 import { measureDeadNode } from "./dead-node.ts";
-import { BACKEND, VersusFixture } from "./fixture.ts";
+import { BACKEND, POOLS, VersusFixture } from "./fixture.ts";
 import { measureIdle } from "./idle.ts";
 import { measureManyServices } from "./many-services.ts";
 import { measureCable, measureFirstReply } from "./one-service.ts";
 import { measurePlannedMove } from "./planned-move.ts";
-import { berthProduct, metallbProduct } from "./products.ts";
 import { type FigureName, type Figures, formatTable, ROWS } from "./table.ts";
 
 interface Part {
@@ -43,7 +43,7 @@ export const versusNames: readonly string[] = PARTS.flatMap(({ names }) => names
 
 async function measureProduct(fixture: VersusFixture, parts: readonly Part[]): Promise<Figures> {
   const { berth, product } = fixture;
-  await product.install(berth);
+  await product.install(berth, POOLS);
   const all: Figures = {};
   for (const { names, measure } of parts) {
     console.error(`bench: ${names.join(", ")}: ${product.name}`);
@@ -73,12 +73,12 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
   ]);
   try {
     const berth = new Berth(lab);
-    const api = new Connection(lab.kubeconfigPath, 1);
+    const api = new ApiClient(lab.kubeconfigPath, 1);
     const nodes = lab.nodes.map(({ name }) => name);
     await berth.apply(backend(BACKEND, nodes));
     await berth.rollout(BACKEND);
     const ours = await measureProduct(new VersusFixture(berth, berthProduct, api), parts);
-    await berth.kubectl("delete", "-f", manifestPath, "--timeout=120s");
+    await berth.uninstall();
     const theirs = await measureProduct(new VersusFixture(berth, metallbProduct, api), parts);
     console.error(formatTable(ours, theirs, bareNodeMiB));
     await uninstallMetallb(berth, metallb);

@@ -21,7 +21,7 @@ export async function measureFirstReply(fixture: VersusFixture): Promise<Figures
     const known = new Set([existing, ...lab.nodes.map(({ ipv4 }) => ipv4)]);
     const capture = await lab.capture("c1", "arp");
     const newClaim = () =>
-      claimsOf(capture.decoded).find(({ address, form }) => form !== "answer" && !known.has(address));
+      claimsOf(capture.decoded).find(({ address, form }) => form !== "reply" && !known.has(address));
     for (const name of names) {
       await sleep(BETWEEN_SERVICES_MS);
       const startMs = Date.now();
@@ -67,7 +67,7 @@ export function measureCable(fixture: VersusFixture): Promise<Figures> {
       // The random part keeps the failure from always hitting the same phase of a product's probe interval.
       await sleep(RECOVERY_MS + Math.random() * 1_000);
       const node = await announcingNode(fixture, address);
-      // A MetalLB speaker that returns takes its address back without a gratuitous ARP, so the client must ask again.
+      // A MetalLB speaker that returns takes its address back without a gratuitous ARP, so the client must resolve it again.
       await lab.exec("c1", ["ip", "neighbour", "flush", "to", address]);
       const client = lab.connect("c1", target(address));
       await client.untilOk(10);

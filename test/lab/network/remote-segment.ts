@@ -8,6 +8,8 @@ import { batch, setSysctls } from "./network.ts";
 
 export const remoteNamespace = `${prefix}remote`;
 export const remoteClient = { ipv4: "10.97.0.200", ipv6: "fd97::200" } as const;
+/** The hosts on which FRR and BIRD run. */
+export const ROUTER_HOSTS = { frr: "cp", bird: "c2" } as const;
 const device = "remote0";
 
 /** With hash policy 1, ECMP includes the ports, so that one client's connections use all next hops. */

@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { cpuSeconds } from "../../bench/cpu-time.ts";
+import { cpuSeconds } from "../../bench/processes.ts";
 import { searchPath } from "../../lab/host/run.ts";
 import { agent, sendToWorker, setUpNetwork, tearDownNetwork, testHost, VIP6 } from "./harness.ts";
 import { CLIENT_MAC, CLIENT_NS, NODE_MAC, NODE_NS, run, sleep } from "./namespaces.ts";

@@ -1,12 +1,12 @@
 import { expect, test } from "@jest/globals";
 import { missedMassGoals } from "./mass.ts";
 
-const whole = { outageMs: 480, lost: 30, cut: 1, udpMs: 0, told: "" };
+const unaffected = { outageMs: 480, lost: 30, cut: 1, udpMs: 0, details: "" };
 const byService = (outageMs: number) => ({
-  "v4-cluster": whole,
-  "v4-local": whole,
-  "v6-cluster": { ...whole, outageMs },
-  "v6-local": whole,
+  "v4-cluster": unaffected,
+  "v4-local": unaffected,
+  "v6-cluster": { ...unaffected, outageMs },
+  "v6-local": unaffected,
 });
 
 test.each([

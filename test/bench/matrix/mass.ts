@@ -2,20 +2,20 @@
  * `failover/mass-500`: a node with 500 addresses of both families and traffic policies dies. Measures when another node
  * announced each address, and what the clients of four of them saw.
  *
- * A capture that drops a frame fails its run. On a busy machine, captures once missed 0.1 s of announcements, so the
- * second round, 1.1 s later, counted as the first and gave times of 1.6 to 2.1 s.
+ * A capture that drops a frame fails its run, because the second round of announcements, 1.1 s later, would then count
+ * as the first.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Berth } from "../e2e/berth.ts";
-import { backend, namespace, pool, service } from "../e2e/manifests.ts";
-import { type Figure, type Measurement, runs } from "./figures.ts";
-import { claimsOf } from "./matrix/claims.ts";
-import { MatrixFixture, onlyOn, SERVICES, VICTIM } from "./matrix/fixture.ts";
-import { worstOf } from "./matrix/guarantees.ts";
-import { printServices, samplesOf } from "./matrix/lines.ts";
-import { MASS } from "./matrix/rows.ts";
-import type { RunResult } from "./matrix/run.ts";
+import type { Berth } from "../../e2e/berth.ts";
+import { backend, namespace, onlyOn, pool, service } from "../../e2e/manifests.ts";
+import { type Figure, type Measurement, runs } from "../figures.ts";
+import { claimsOf } from "./claims.ts";
+import { MatrixFixture, SERVICES, VICTIM } from "./fixture.ts";
+import { worstOf } from "./guarantees.ts";
+import { printServices, samplesOf } from "./lines.ts";
+import { MASS } from "./rows.ts";
+import type { RunResult } from "./run.ts";
 
 const ns = "bench-mass";
 /** The number of addresses besides those that have clients. */
@@ -24,7 +24,7 @@ const APPLIED_AT_ONCE = 100;
 const LISTEN_MS = 15_000;
 const RECORDED_MS = 60_000;
 const ATTEMPTS_MAX = 5;
-const PROMISED_MS = 2_000;
+const GOAL_MS = 2_000;
 const annotations = { "berth.dev/pool": ns };
 const RANGES = ["10.99.4.0/22", "fd99:4::/112"];
 
@@ -67,10 +67,10 @@ async function build(berth: Berth): Promise<readonly string[]> {
   const all = Array.from({ length: COUNT }, (_, index) => massService(index));
   for (let first = 0; first < COUNT; first += APPLIED_AT_ONCE)
     await berth.apply(...all.slice(first, first + APPLIED_AT_ONCE));
-  return gathered(berth);
+  return untilAllOnVictim(berth);
 }
 
-async function gathered(berth: Berth): Promise<readonly string[]> {
+async function untilAllOnVictim(berth: Berth): Promise<readonly string[]> {
   const all = async (): Promise<readonly string[] | undefined> => {
     const own = (await berth.vips()).filter(({ spec }) => spec.services.some(({ namespace }) => namespace === ns));
     const there = own.filter(({ status }) => status?.holder?.node === VICTIM);
@@ -86,11 +86,11 @@ async function onVictim(berth: Berth, addresses: readonly string[]): Promise<num
 }
 
 /** Moves every address to the victim, and then makes the other nodes eligible again. */
-async function moveAllToVictim(berth: Berth, stage: MatrixFixture, addresses: readonly string[]): Promise<void> {
+async function moveAllToVictim(berth: Berth, fixture: MatrixFixture, addresses: readonly string[]): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     await berth.apply(massPool(VICTIM));
-    await gathered(berth);
-    await stage.moveAllToVictim();
+    await untilAllOnVictim(berth);
+    await fixture.moveAllToVictim();
     await berth.apply(massPool(undefined));
     await sleep(8_000);
     const held = await onVictim(berth, addresses);
@@ -100,10 +100,10 @@ async function moveAllToVictim(berth: Berth, stage: MatrixFixture, addresses: re
   }
 }
 
-async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly string[]): Promise<MassRun> {
+async function runMass(berth: Berth, fixture: MatrixFixture, addresses: readonly string[]): Promise<MassRun> {
   const { lab } = berth;
-  await moveAllToVictim(berth, stage, addresses);
-  await stage.connect();
+  await moveAllToVictim(berth, fixture, addresses);
+  await fixture.connect();
   const capture = await lab.capture("c1", "arp or icmp6");
   const pulledAt = Date.now();
   await lab.pullCable(VICTIM);
@@ -111,8 +111,8 @@ async function runMass(berth: Berth, stage: MatrixFixture, addresses: readonly s
     (await onVictim(berth, addresses)) === 0 ? Date.now() - pulledAt : undefined;
   const recordedMs = await lab.waitFor("the holder records", isRecorded, { timeoutMs: RECORDED_MS, everyMs: 1_000 });
   await sleep(Math.max(0, pulledAt + LISTEN_MS - Date.now()));
-  await stage.waitForConnections(100);
-  const byService = await stage.finish(pulledAt);
+  await fixture.waitForConnections(100);
+  const byService = await fixture.finish(pulledAt);
   await capture.stop();
   const first = new Map<string, number>();
   for (const { address, mac, timeMs } of claimsOf(capture.decoded)) {
@@ -133,20 +133,20 @@ export function missedMassGoals({ claimedMs, byService }: Pick<MassRun, "claimed
     "the last address claimed by another node": Math.max(...claimedMs),
     "the longest client outage": worstOf({ byService }).outageMs,
   };
-  const late = Object.entries(times).filter(([, ms]) => !(ms <= PROMISED_MS));
-  return late.map(([what, ms]) => `${what}: ${Math.round(ms)} ms, expected at most ${PROMISED_MS}`);
+  const late = Object.entries(times).filter(([, ms]) => !(ms <= GOAL_MS));
+  return late.map(([what, ms]) => `${what}: ${Math.round(ms)} ms, expected at most ${GOAL_MS}`);
 }
 
 /** The time until the last of the addresses is claimed again, for each run. */
 export async function measureMass(berth: Berth, times: number): Promise<Measurement> {
-  const stage = new MatrixFixture(berth);
-  await stage.build();
-  const addresses = [...stage.addresses, ...(await build(berth))];
+  const fixture = new MatrixFixture(berth);
+  await fixture.build();
+  const addresses = [...fixture.addresses, ...(await build(berth))];
   const results: MassRun[] = [];
   let broken = 0;
   try {
     for (let run = 1; run <= times; run += 1) {
-      const result = await runMass(berth, stage, addresses);
+      const result = await runMass(berth, fixture, addresses);
       const { outageMs, lost, cut } = worstOf(result);
       const last = Math.round(Math.max(...result.claimedMs));
       const missed = missedMassGoals(result);
@@ -161,7 +161,7 @@ export async function measureMass(berth: Berth, times: number): Promise<Measurem
     }
   } finally {
     // After an error the clients would keep running and slow down the deletion of hundreds of Services.
-    await stage.finish(Date.now());
+    await fixture.finish(Date.now());
     await berth.lab.heal();
     await berth.deleteNamespaceAndWait(ns);
     await berth.kubectl("delete", "ippool", ns);

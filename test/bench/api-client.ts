@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 
-export class Connection {
+export class ApiClient {
   readonly #agent: Agent;
   readonly #server: URL;
   readonly #headers: Record<string, string>;
@@ -27,24 +27,24 @@ export class Connection {
   async write(method: "POST" | "PATCH" | "DELETE", path: string, contentType: string, body: unknown): Promise<void> {
     const text = JSON.stringify(body);
     const length = String(Buffer.byteLength(text));
-    const answer = await this.#send(method, path, { "content-type": contentType, "content-length": length }, text);
-    if ((answer.statusCode ?? 0) >= 300) throw new Error(`${method} ${path}: ${await textOf(answer)}`);
+    const response = await this.#send(method, path, { "content-type": contentType, "content-length": length }, text);
+    if ((response.statusCode ?? 0) >= 300) throw new Error(`${method} ${path}: ${await textOf(response)}`);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    answer.on("end", resolve).on("error", reject).resume();
+    response.on("end", resolve).on("error", reject).resume();
     return promise;
   }
 
   /** Starts a watch that never ends and calls `onLine` for each event. Resolves once the watch is open. */
   async watch(path: string, onLine: (line: string) => void): Promise<void> {
-    const answer = await this.#send("GET", `${path}?watch=true`, {}, undefined);
-    if (answer.statusCode !== 200) throw new Error(`watch of ${path}: ${await textOf(answer)}`);
+    const response = await this.#send("GET", `${path}?watch=true`, {}, undefined);
+    if (response.statusCode !== 200) throw new Error(`watch of ${path}: ${await textOf(response)}`);
     let rest = "";
-    answer.setEncoding("utf8").on("data", (text: string) => {
+    response.setEncoding("utf8").on("data", (text: string) => {
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) onLine(line);
     });
-    answer.on("error", (error: Error) => {
+    response.on("error", (error: Error) => {
       throw error;
     });
   }
@@ -63,8 +63,8 @@ export class Connection {
   }
 }
 
-async function textOf(answer: IncomingMessage): Promise<string> {
+async function textOf(response: IncomingMessage): Promise<string> {
   const parts: string[] = [];
-  for await (const part of answer.setEncoding("utf8")) parts.push(String(part));
-  return `${answer.statusCode} ${parts.join("")}`;
+  for await (const part of response.setEncoding("utf8")) parts.push(String(part));
+  return `${response.statusCode} ${parts.join("")}`;
 }
