@@ -1,6 +1,6 @@
 /**
- * The API watches of the speaker, Berth's agent on each node. It watches VirtualIPs (one per allocated address), Nodes,
- * Leases and EndpointSlices, parses them as they arrive, and reports each change as a WatchEvent.
+ * The watches that all protocols share: VirtualIPs, Nodes, Leases and EndpointSlices. Objects are parsed as they
+ * arrive, and each change is reported as a WatchEvent.
  */
 import type { Informer } from "../lib/kube/api.ts";
 import { createInformer } from "../lib/kube/informer.ts";
@@ -10,6 +10,7 @@ import { API_VERSION } from "../lib/model/meta.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
+import type { HeartbeatEvent } from "./lease/heartbeat-loop.ts";
 import { type NodeWatchEvent, NodeWatches, type NodeWatchOptions, type WatchScope } from "./node-watches.ts";
 
 /**
@@ -22,55 +23,60 @@ export type WatchEvent =
   | { readonly type: "endpoints"; readonly service: string; readonly endpoints: ServiceEndpoints | undefined }
   | { readonly type: "synced" };
 
-export interface WatchOptions extends NodeWatchOptions {
+interface WatchOptions extends NodeWatchOptions {
   readonly post: (event: WatchEvent) => void;
 }
 
-export interface Watches {
+export class Watches {
+  readonly #vips: Informer<VirtualIP>;
+  readonly #nodes: NodeWatches;
+  readonly #slices: Informer<SliceSummary>;
+
+  constructor(options: WatchOptions) {
+    const { api, deps, post } = options;
+    let unsyncedCount = 4;
+    const onSynced = (): void => {
+      unsyncedCount -= 1;
+      if (unsyncedCount === 0) post({ type: "synced" });
+    };
+    const onChange = (name: string): void => post({ type: "virtual-ip", name, vip: this.#vips.get(name) });
+    const path = apiPath(API_VERSION, "virtualips");
+    this.#vips = createInformer(api, { path, parse: parseVirtualIP, onChange, onSynced }, deps);
+    this.#nodes = new NodeWatches(options, onSynced);
+    this.#slices = createSliceInformer(options, onSynced);
+  }
+
   /** Starts with the scope "own". */
-  start(): void;
+  start(): void {
+    for (const informer of this.#informers) informer.start();
+  }
+
   /** Call it only after the event `synced`. It cancels an unfinished change of scope. */
-  setScope(scope: WatchScope): void;
-  stop(): void;
-  /** Relists everything, after etcd was restored from a backup. */
-  relist(): void;
+  setScope(scope: WatchScope): void {
+    this.#nodes.setScope(scope);
+  }
+
+  onHeartbeatEvent(event: HeartbeatEvent): void {
+    recoverInformers(event, this.#informers);
+  }
+
   /**
    * Call it when the Lease watch has stopped delivering events. Relists the Leases, or all resources if `all` is set.
    * Skips informers that are already listing.
    */
-  relistIfStale(all: boolean): void;
-  /** Ends any back-off, because the API server is responding again. */
-  retryNow(): void;
+  relistIfStale(all: boolean): void {
+    for (const informer of all ? this.#informers : [this.#nodes.leases]) informer.relistIfStale();
+  }
+
+  get #informers(): readonly Informer<unknown>[] {
+    return [this.#vips, ...this.#nodes.informers, this.#slices];
+  }
 }
 
-export function createWatches(options: WatchOptions): Watches {
-  const { api, deps, post } = options;
-  let unsyncedCount = 4;
-  const onSynced = (): void => {
-    unsyncedCount -= 1;
-    if (unsyncedCount === 0) post({ type: "synced" });
-  };
-  const vips = createInformer(
-    api,
-    {
-      path: apiPath(API_VERSION, "virtualips"),
-      parse: parseVirtualIP,
-      onChange: (name) => post({ type: "virtual-ip", name, vip: vips.get(name) }),
-      onSynced,
-    },
-    deps,
-  );
-  const nodes = new NodeWatches(options, onSynced);
-  const slices = createSliceInformer(options, onSynced);
-  const informers = (): readonly Informer<unknown>[] => [vips, ...nodes.informers, slices];
-  return {
-    start: () => informers().forEach((informer) => void informer.start()),
-    setScope: (scope) => nodes.setScope(scope),
-    stop: () => informers().forEach((informer) => void informer.stop()),
-    relist: () => informers().forEach((informer) => void informer.relist()),
-    relistIfStale: (all) => (all ? informers() : [nodes.leases]).forEach((informer) => void informer.relistIfStale()),
-    retryNow: () => informers().forEach((informer) => void informer.retryNow()),
-  };
+/** Ends any back-off when the API server responds again, and relists after etcd was restored from a backup. */
+export function recoverInformers(event: HeartbeatEvent, informers: readonly Informer<unknown>[]): void {
+  if (event.type === "api-responded" && event.restored) for (const informer of informers) informer.retryNow();
+  if (event.type === "rollback") for (const informer of informers) informer.relist();
 }
 
 function createSliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceSummary> {

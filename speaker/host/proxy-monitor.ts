@@ -2,6 +2,7 @@
  * Polls the health endpoint of this node's kube-proxy and reports changes in readiness. `stepProxyHealth` interprets
  * the results.
  */
+import { networkInterfaces } from "node:os";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { probeHealth } from "../../lib/runtime/health-probe.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -24,7 +25,7 @@ export interface ProxyMonitorOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /** The node's own addresses, in case kube-proxy listens on only one of them. */
-  readonly addresses: () => readonly string[];
+  readonly addresses?: () => readonly string[];
   /** Called once at the start, and then on each change. */
   readonly onReady: (ready: boolean) => void;
   /** Called with false at the start, and with true when something first listens on the health port. */
@@ -51,7 +52,7 @@ export interface ProxyMonitor {
 
 /** Checks at once, and again 5 s after each round ends. */
 export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
-  const { clock, log, onReady, scheduler = systemScheduler } = options;
+  const { clock, log, onReady, addresses = ownAddresses, scheduler = systemScheduler } = options;
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
   let health: ProxyHealth = initialProxyHealth();
   let healthyHost: string | undefined;
@@ -73,7 +74,7 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     const first = healthyHost;
     const firstResults = first === undefined ? [] : [await checkHealth(first)];
     if (firstResults.includes(200)) return firstResults;
-    const hosts = [...LOOPBACKS, ...options.addresses().slice(0, ADDRESSES_MAX)].filter((host) => host !== first);
+    const hosts = [...LOOPBACKS, ...addresses().slice(0, ADDRESSES_MAX)].filter((host) => host !== first);
     const results = await Promise.all(hosts.map(checkHealth));
     healthyHost = hosts[results.indexOf(200)];
     return [...firstResults, ...results];
@@ -96,4 +97,10 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
       cancel();
     },
   };
+}
+
+/** The node's own addresses, without loopback and link-local ones. Read on every call, because they can change. */
+function ownAddresses(): readonly string[] {
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  return all.filter((info) => !info.internal && !info.address.startsWith("fe80:")).map((info) => info.address);
 }

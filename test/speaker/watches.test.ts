@@ -2,14 +2,14 @@
 import { expect, test } from "@jest/globals";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { createWatches } from "../../speaker/watches.ts";
+import { Watches } from "../../speaker/watches.ts";
 import { FakeApi, FakeTime } from "../lib/kube/fakes.ts";
 
 test("a staleness check relists Leases or everything, except lists in progress; a rollback restarts all lists", async () => {
   const api = new FakeApi();
   const time = new FakeTime();
   const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };
-  const watches = createWatches({
+  const watches = new Watches({
     ...{ api, node: "n1", namespace: "berth", deps },
     ...{ post: () => {}, onLease: () => {}, onLogLevel: () => {}, onScope: () => {} },
   });
@@ -28,6 +28,6 @@ test("a staleness check relists Leases or everything, except lists in progress; 
   expect(lists()).toEqual(["leases"]);
   watches.relistIfStale(true);
   expect(lists()).toEqual(all.filter((one) => one !== "leases"));
-  watches.relist();
+  watches.onHeartbeatEvent({ type: "rollback" });
   expect(lists()).toEqual(all);
 });

@@ -19,7 +19,8 @@ import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { AGENT_RESTART_MS, type NodeObjectInfo } from "../../eligibility/node.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
-import type { WatchEvent } from "../../watches.ts";
+import type { Protocol } from "../../protocol.ts";
+import { recoverInformers, type WatchEvent } from "../../watches.ts";
 import { AnnouncedAddresses } from "../announced-addresses.ts";
 import type { BgpEngine, SessionStatus } from "../engine.ts";
 import { ResetPacer, type ResetStep } from "../resets.ts";
@@ -50,7 +51,7 @@ export interface BgpSpeakerOptions {
   readonly onReport: (report: string) => void;
 }
 
-export class BgpSpeaker {
+export class BgpSpeaker implements Protocol {
   readonly #options: BgpSpeakerOptions;
   readonly #peers: Informer<BGPPeer>;
   readonly #passwords: PasswordWatcher;
@@ -131,16 +132,14 @@ export class BgpSpeaker {
     // Another process now acts for this node, and will announce the same routes.
     if (event.type === "handed-over" || event.type === "lost") void this.stop("restart");
     if (event.type === "leaving") void this.stop("withdraw");
-    if (event.type === "api-responded" && event.restored) for (const one of this.#informers) one.retryNow();
-    if (event.type === "rollback") for (const one of this.#informers) one.relist();
+    recoverInformers(event, this.#informers);
   }
 
-  /** Call it when the other watches are relisted because their connection seems dead. */
   relistIfStale(): void {
     for (const one of this.#informers) one.relistIfStale();
   }
 
-  /** Call it regularly, because nothing reports a changed default route or a new router. */
+  /** Nothing reports a changed default route or a new router. */
   poll(): void {
     if (this.#stopped !== undefined) return;
     this.#discovery.poll(this.#sessions);
@@ -150,7 +149,7 @@ export class BgpSpeaker {
   }
 
   /** Closes all sessions for good. Only the first call's mode counts. */
-  stop(mode: "withdraw" | "restart"): Promise<void> {
+  stop(mode: "withdraw" | "restart" = "withdraw"): Promise<void> {
     this.#stopped ??= this.#engine?.stop(mode) ?? Promise.resolve();
     return this.#stopped;
   }

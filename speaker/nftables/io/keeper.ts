@@ -14,6 +14,7 @@ import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ProxyPresence } from "../../eligibility/proxy-health.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
+import type { Protocol } from "../../protocol.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { writeEvent } from "../../write-event.ts";
@@ -54,7 +55,7 @@ export interface NftablesKeeperOptions {
   readonly onReport: (report: string) => void;
 }
 
-export class NftablesKeeper {
+export class NftablesKeeper implements Protocol {
   readonly #options: NftablesKeeperOptions;
   readonly #tables: ReadonlyMap<Family, Table>;
   /** By VirtualIP name. */
@@ -96,8 +97,8 @@ export class NftablesKeeper {
   }
 
   /**
-   * Call it every few seconds, to end forwarding on time, renew the tables, and restore them after a firewall reload.
-   * Resolves when the tables are up to date.
+   * Ends forwarding on time, renews the tables, and restores them after a firewall reload. Resolves when the tables are
+   * up to date.
    */
   poll(): Promise<void> {
     this.#isCheckDue = true;

@@ -26,7 +26,7 @@ import { FULL_RELIST_INTERVAL_MS } from "../../../speaker/layer2/node/state.ts";
 import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
 import { LeaseOwner } from "../../../speaker/lease/lease-owner.ts";
 import { initialPeers, type PeersInput, type PeersState, stepPeers } from "../../../speaker/lease/peer-leases.ts";
-import { createWatches, type Watches } from "../../../speaker/watches.ts";
+import { Watches } from "../../../speaker/watches.ts";
 import { NAMESPACE, nodeAddress, nodeName, ROUTED_RANGE, ROUTER } from "./api-cluster.ts";
 import type { SpeakerHistory } from "./api-history.ts";
 
@@ -75,7 +75,7 @@ class BenchSpeaker {
     });
     setInterval(() => this.#membership.poll(), MEMBERSHIP_POLL_MS);
     const ignore = (): void => undefined;
-    this.#watches = createWatches({
+    this.#watches = new Watches({
       ...common,
       deps,
       post: (event) => this.#membership.onWatchEvent(event),
@@ -107,8 +107,7 @@ class BenchSpeaker {
     if (event.type === "renewed") this.history.renewedMs.push(nowMs());
     if (event.type === "pulse-lost") this.history.timeouts += 1;
     if (event.type === "renewed" || event.type === "pulse-lost") this.#checkLeaseWatch(event);
-    if (event.type === "api-responded" && event.restored) this.#watches.retryNow();
-    if (event.type === "rollback") this.#watches.relist();
+    this.#watches.onHeartbeatEvent(event);
   }
 
   /** Like the layer 2 main loop, relists when the speaker's own renewals do not come back through the watch. */

@@ -5,7 +5,7 @@ import { LAYER2_KEY } from "../../../../lib/model/layer2-group.ts";
 import { silentLogger } from "../../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { Layer2Membership } from "../../../../speaker/layer2/io/layer2-membership.ts";
-import { createWatches } from "../../../../speaker/watches.ts";
+import { Watches } from "../../../../speaker/watches.ts";
 import { FakeApi, FakeTime } from "../../../lib/kube/fakes.ts";
 
 const ADDRESS = "10.0.0.1";
@@ -40,7 +40,7 @@ async function start(annotations: Record<string, string>, firstVip = vip(EDGE)) 
     setScope: (scope) => watches.setScope(scope),
     publish: (isInLayer2) => log.push(`label=${isInLayer2}`),
   });
-  const watches = createWatches({
+  const watches = new Watches({
     ...{ api, node: "n1", namespace: "berth", onLogLevel: () => {} },
     deps: { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time },
     post: (event) => membership.onWatchEvent(event),

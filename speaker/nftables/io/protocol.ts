@@ -1,0 +1,56 @@
+/** Connects the nftables features to the real kernel and to this node's Lease. */
+import { NFTABLES_FEATURES } from "../../../lib/model/nftables-report.ts";
+import { checkCrds, VIRTUAL_IP_CRD_FOR_NFTABLES } from "../../../lib/preflight/crds.ts";
+import type { Logger } from "../../../lib/runtime/log.ts";
+import type { ProxyMonitor } from "../../host/proxy-monitor.ts";
+import type { Protocol, ProtocolContext } from "../../protocol.ts";
+import type { Link } from "../../sockets/link.ts";
+import type { Layer2View } from "../rings.ts";
+import { renderDelete } from "../rules.ts";
+import { NftablesKeeper } from "./keeper.ts";
+import { hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
+
+export interface NftablesProtocol extends Protocol {
+  /** Call it after each step of the layer 2 main loop. */
+  onLayer2Step?(): void;
+}
+
+/** If all features are turned off, the protocol only deletes leftover tables. */
+export function createNftablesProtocol(
+  context: ProtocolContext,
+  layer2: { readonly state: Layer2View; readonly links: readonly Link[] },
+  proxy: ProxyMonitor,
+): NftablesProtocol {
+  const { flags, api, log, heartbeat } = context;
+  const features = NFTABLES_FEATURES.filter((feature) => flags[feature]);
+  if (features.length === 0) {
+    return {
+      onHeartbeatEvent: (event) => {
+        if (event.type === "acting" && hasNetAdmin()) void deleteUnusedTables(log);
+      },
+    };
+  }
+  return new NftablesKeeper({
+    ...context,
+    features,
+    podName: flags.podName,
+    runNft,
+    checkCrd: () => checkCrds(api, [VIRTUAL_IP_CRD_FOR_NFTABLES]),
+    readLayer2: () => layer2.state,
+    readHost: () => ({ links: layer2.links, proxy: proxy.presence(), isTcpLoose: readTcpLoose() }),
+    onReport: (report) => heartbeat.setNftablesReport(report),
+  });
+}
+
+/**
+ * Deletes the tables that an earlier speaker left behind. Until they expire, they would pass packets to nodes that may
+ * have died. Call it only while holding the node's Lease, because the previous process uses them until then.
+ */
+async function deleteUnusedTables(log: Logger): Promise<void> {
+  for (const family of [4, 6] as const) {
+    const result = await runNft(renderDelete(family));
+    if (result.ok) log.info({ family }, "Deleted an unused nftables table");
+    // Usually there is no table.
+    else log.debug({ family, error: result.reason.message }, "nft failed");
+  }
+}
