@@ -9,9 +9,8 @@ import type { Platform } from "./platform.ts";
 import { emulatorPrefix, run } from "./tools.ts";
 
 /**
- * Maps each bundle name to its entry point. The speaker is Berth's per-node program, and the frame worker is its thread
- * that replies to ARP and NDP. The worker needs a separate bundle because a thread loads its own modules. The speaker
- * looks for that bundle by the name "frame-worker" in its own directory.
+ * Maps each bundle name to its entry point. The frame worker needs a separate bundle because a thread loads its own
+ * modules. The speaker looks for that bundle by the name "frame-worker" in its own directory.
  */
 const programs: Readonly<Record<string, string>> = {
   controller: "controller/main.ts",

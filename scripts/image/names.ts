@@ -29,7 +29,7 @@ export const appDirectory = "app";
  * The environment of every process in the image. By default glibc keeps freed memory in a separate arena for each
  * thread, and raises its mmap threshold after large allocations, so that it keeps even more. The two MALLOC settings
  * allow one arena and fix the threshold, so memory is returned after a spike in activity or a large API list response.
- * That saves 4 MiB in a speaker (Berth's per-node program) and 3 to 8 MiB in a controller.
+ * That saves 4 MiB in a speaker and 3 to 8 MiB in a controller.
  */
 export const imageEnvironment: Readonly<Record<string, string>> = {
   PATH: "/usr/local/bin",

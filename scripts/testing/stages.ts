@@ -1,7 +1,4 @@
-/**
- * Defines the stages of a test run, cheapest first. Each stage is a separate command. The last stages run in a lab, a
- * Kubernetes test cluster on this machine.
- */
+/** Defines the stages of a test run, cheapest first. Each stage is a separate command. */
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
 import { writeGroups } from "./groups.ts";

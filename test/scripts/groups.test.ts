@@ -3,7 +3,7 @@ import { distributeRoundRobin } from "../../scripts/testing/groups.ts";
 
 test.each([
   [
-    "neighbours part",
+    "neighbours go to different groups",
     ["a", "b", "c", "d", "e"],
     2,
     [

@@ -8,8 +8,8 @@ import { deadNodeRows } from "../bench/dead-node/rows.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { kubernetesVersions } from "../lab/plan.ts";
 
-const secondsOf = (stories: Readonly<Record<string, number>>, names = Object.keys(stories)): number =>
-  names.reduce((sum, name) => sum + (stories[name] ?? Number.NaN), 0);
+const secondsOf = (scenarios: Readonly<Record<string, number>>, names = Object.keys(scenarios)): number =>
+  names.reduce((sum, name) => sum + (scenarios[name] ?? Number.NaN), 0);
 
 describe("slices", () => {
   test.each([
@@ -26,16 +26,16 @@ describe("slices", () => {
     ],
     ["one slice more than the total duration suggests", { a: 4, b: 4, c: 4 }, 6, [["a"], ["b"], ["c"]]],
     ["a scenario that exceeds the limit by itself", { a: 20, b: 3 }, 10, [["a"], ["b"]]],
-  ])("%s", (_name, stories, secondsMax, slices) => {
-    expect(splitIntoSlices(stories, secondsMax)).toEqual(slices);
+  ])("%s", (_name, scenarios, secondsMax, slices) => {
+    expect(splitIntoSlices(scenarios, secondsMax)).toEqual(slices);
   });
 });
 
 test("consecutive numbers cycle through all slices", () => {
-  const stories = { a: MAX_SLICE_SECONDS, b: MAX_SLICE_SECONDS, c: MAX_SLICE_SECONDS };
-  const names = [1_000, 1_001, 1_002].flatMap((number) => selectSlice(stories, number).names);
+  const scenarios = { a: MAX_SLICE_SECONDS, b: MAX_SLICE_SECONDS, c: MAX_SLICE_SECONDS };
+  const names = [1_000, 1_001, 1_002].flatMap((number) => selectSlice(scenarios, number).names);
   expect(names.sort()).toEqual(["a", "b", "c"]);
-  expect(selectSlice(stories, 1_001).description).toBe("slice 2 of 0 to 2 (c)");
+  expect(selectSlice(scenarios, 1_001).description).toBe("slice 2 of 0 to 2 (c)");
 });
 
 describe("the lab scenarios", () => {
