@@ -49,13 +49,9 @@ function edgesOf(sources: readonly Source[], vertexOf: (path: string) => string)
 /** Returns each cycle as its edges. A vertex that is already in a reported cycle does not start another. */
 function findCycles(edges: readonly Edge[]): readonly (readonly Edge[])[] {
   const reported = new Set<string>();
-  return [...new Set(edges.map(({ from }) => from))].sort().flatMap((vertex) => {
-    const cycle = reported.has(vertex)
-      ? undefined
-      : shortestCycle(
-          vertex,
-          Map.groupBy(edges, ({ from }) => from),
-        );
+  const edgesFrom = Map.groupBy(edges, ({ from }) => from);
+  return [...edgesFrom.keys()].sort().flatMap((vertex) => {
+    const cycle = reported.has(vertex) ? undefined : shortestCycle(vertex, edgesFrom);
     for (const { from } of cycle ?? []) reported.add(from);
     return cycle === undefined ? [] : [cycle];
   });

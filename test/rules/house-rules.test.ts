@@ -13,7 +13,6 @@ import {
   protocolBoundaries,
   purity,
   registryNames,
-  sizes,
   type Violation,
 } from "./rules.ts";
 import { readSource } from "./source.ts";
@@ -60,10 +59,6 @@ describe("house rules", () => {
 
   test("every shipped file that is not a shell is pure", () => {
     expectNone(sources.flatMap(purity));
-  });
-
-  test("functions and files are short", () => {
-    expectNone(sources.flatMap(sizes));
   });
 
   test("no file is unused", () => {

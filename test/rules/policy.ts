@@ -141,9 +141,6 @@ export const impureGlobals: Readonly<Record<string, string>> = {
 /** Where import cycles are forbidden, both between files and between folders. */
 export const acyclicPaths: readonly string[] = ["lib/**", "controller/**", "speaker/**", "cli/**"];
 
-export const maxFunctionLines = 70;
-export const maxFileLines = 400;
-
 /**
  * The shipped entry points. A shipped file counts as used only if one of these imports it; an import from a test is not
  * enough.

@@ -9,13 +9,11 @@ import {
   protocolBoundaries,
   purity,
   registryNames,
-  sizes,
   type Violation,
 } from "./rules.ts";
 import { readSource } from "./source.ts";
 
 const found = (violations: readonly Violation[]): string[] => violations.map(({ line, rule }) => `${line}: ${rule}`);
-const lines = (count: number, text: string): string => Array.from({ length: count }, () => text).join("\n");
 
 test.each([
   ["speaker/main.ts", "./layer2/a.ts", []],
@@ -118,31 +116,6 @@ describe("purity", () => {
 
   test.each(["controller/main.ts", "lib/runtime/clock.ts", "test/a.ts", "scripts/a.ts"])("%s may be impure", (path) => {
     expect(purity(readSource(path, "setTimeout(f, Date.now());"))).toEqual([]);
-  });
-});
-
-describe("sizes", () => {
-  const body = (count: number): string => `{\n${lines(count - 2, "  g();")}\n}`;
-
-  test.each([
-    ["70 lines", `function f() ${body(70)}`, []],
-    ["71 lines", `function f() ${body(71)}`, ["1: f has 71 lines; the limit is 70"]],
-    ["an arrow function", `\nconst f = () => ${body(71)};`, ["2: f has 71 lines; the limit is 70"]],
-    ["a method", `class C { m() ${body(71)} }`, ["1: m has 71 lines; the limit is 70"]],
-    ["a method of an object", `const o = { m() ${body(71)} };`, ["1: m has 71 lines; the limit is 70"]],
-    ["a describe block", `describe("x", () => ${body(90)});`, []],
-    ["a describe.each block", `describe.each([1])("x", () => ${body(90)});`, []],
-    ["a long test", `test("x", () => ${body(90)});`, ["1: (anonymous) has 90 lines; the limit is 70"]],
-    ["400 lines", lines(400, "g();"), []],
-    ["401 lines", lines(401, "g();"), ["400: the file has 401 lines besides its tables; the limit is 400"]],
-    ["a table", `const t = [\n${lines(400, "  { a: 1 },")}\n];`, []],
-    [
-      "functions in an array",
-      `const t = [\n${lines(400, "  () => g(),")}\n];`,
-      ["400: the file has 402 lines besides its tables; the limit is 400"],
-    ],
-  ])("%s", (_name, text, expected) => {
-    expect(found(sizes(readSource("controller/plan.ts", text)))).toEqual(expected);
   });
 });
 

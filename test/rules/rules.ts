@@ -7,8 +7,6 @@ import {
   directions,
   entryPoints,
   impureGlobals,
-  maxFileLines,
-  maxFunctionLines,
   owners,
   productParts,
   programs,
@@ -145,30 +143,6 @@ export function purity({ path, imports, globals }: Source): Violation[] {
     };
   });
   return [...fromImports, ...fromGlobals];
-}
-
-/** Limits the length of functions and files. Data tables do not count towards a file's length. */
-export function sizes({ path, lines, tableLines, functions }: Source): Violation[] {
-  const long = functions.flatMap((each) => {
-    if (each.isChapter || each.lines <= maxFunctionLines) return [];
-    return {
-      file: path,
-      line: each.line,
-      rule: `${each.name} has ${each.lines} lines; the limit is ${maxFunctionLines}`,
-      reason: "a function should fit on one screen",
-      remedy: "branch in the parent and move each branch's work to a function of its own",
-    };
-  });
-  const counted = lines - tableLines;
-  if (counted <= maxFileLines) return long;
-  const big: Violation = {
-    file: path,
-    line: maxFileLines,
-    rule: `the file has ${counted} lines besides its tables; the limit is ${maxFileLines}`,
-    reason: "a file should cover only the subject that it is named after",
-    remedy: "split it by subject",
-  };
-  return [...long, big];
 }
 
 /** Reports files that nothing starts or imports, and shipped files that only tests use. */

@@ -1,6 +1,6 @@
 /**
- * Parses a source file into what the coding rules need: its imports, functions and uses of globals, each with a line
- * number. It uses @swc/core, because TypeScript 7's syntax tree API is unstable.
+ * Parses a source file into what the coding rules need: its imports and uses of globals, each with a line number.
+ * It uses @swc/core, because TypeScript 7's syntax tree API is unstable.
  */
 import { parseSync } from "@swc/core";
 
@@ -15,14 +15,6 @@ export interface Import {
   readonly taken: readonly string[];
 }
 
-export interface FunctionSpan {
-  readonly name: string;
-  readonly line: number;
-  readonly lines: number;
-  /** True for the callback of describe(), which groups tests and is exempt from the length limit. */
-  readonly isChapter: boolean;
-}
-
 /** A member or a call of a plain name: `Date.now`, `setTimeout()`. The rules know which names are globals. */
 export interface GlobalUse {
   readonly name: string;
@@ -31,11 +23,7 @@ export interface GlobalUse {
 
 export interface Source {
   readonly path: string;
-  readonly lines: number;
-  /** The number of lines in tables, which are data literals that contain no function. */
-  readonly tableLines: number;
   readonly imports: readonly Import[];
-  readonly functions: readonly FunctionSpan[];
   readonly globals: readonly GlobalUse[];
 }
 
@@ -46,52 +34,22 @@ interface Node {
   readonly [key: string]: unknown;
 }
 
-const functionTypes = new Set([
-  "FunctionDeclaration",
-  "FunctionExpression",
-  "ArrowFunctionExpression",
-  "ClassMethod",
-  "PrivateMethod",
-  "Constructor",
-  "MethodProperty",
-  "GetterProperty",
-  "SetterProperty",
-]);
-
 /** Reads a TypeScript or JavaScript source. Throws where the source does not parse. */
 export function readSource(path: string, text: string): Source {
   const program = parseSync(text, { syntax: "typescript", target: "es2024" }) as unknown as Node;
   const lineOf = lineCounter(text);
-  const found = { imports: [] as Import[], functions: [] as FunctionSpan[], globals: [] as GlobalUse[] };
-  const inTables = new Set<number>();
-  const parents: Node[] = [];
+  const imports: Import[] = [];
+  const globals: GlobalUse[] = [];
   const visit = (node: Node): void => {
     const line = lineOf(node.span?.start ?? 1);
-    const specifier = importOf(node);
-    if (specifier !== undefined) {
-      found.imports.push({ ...specifier, line });
-    }
-    if (functionTypes.has(node.type)) {
-      const lines = lineOf((node.span?.end ?? 1) - 1) - line + 1;
-      found.functions.push({ name: nameOf(node, parents), line, lines, isChapter: isChapter(parents) });
-    }
+    const imported = importOf(node);
+    if (imported !== undefined) imports.push({ ...imported, line });
     const name = globalOf(node);
-    if (name !== undefined) {
-      found.globals.push({ name, line });
-    }
-    if (isTable(node, parents)) {
-      for (let each = line + 1; each < lineOf((node.span?.end ?? 1) - 1); each++) {
-        inTables.add(each);
-      }
-    }
-    parents.push(node);
-    for (const child of childrenOf(node)) {
-      visit(child);
-    }
-    parents.pop();
+    if (name !== undefined) globals.push({ name, line });
+    for (const child of childrenOf(node)) visit(child);
   };
   visit(program);
-  return { path, lines: text.trimEnd().split("\n").length, tableLines: inTables.size, ...found };
+  return { path, imports, globals };
 }
 
 /** The parser's positions are byte offsets, starting at 1. */
@@ -187,26 +145,6 @@ function argument(call: Node, index: number): unknown {
   return Array.isArray(args) ? (args[index] as { expression?: unknown } | undefined)?.expression : undefined;
 }
 
-function nameOf(node: Node, parents: readonly Node[]): string {
-  const own = node["identifier"] ?? node["key"];
-  const parent = parents.at(-1);
-  const given = parent?.type === "VariableDeclarator" ? parent["id"] : parent?.["key"];
-  for (const each of [own, given]) {
-    if (isNode(each) && typeof each["value"] === "string") return each["value"];
-  }
-  return node.type === "Constructor" ? "constructor" : "(anonymous)";
-}
-
-function isChapter(parents: readonly Node[]): boolean {
-  const parent = parents.at(-1);
-  if (parent?.type !== "CallExpression") return false;
-  const first = (node: unknown): unknown => {
-    if (!isNode(node)) return undefined;
-    return node.type === "Identifier" ? node["value"] : first(node["callee"] ?? node["object"] ?? node["tag"]);
-  };
-  return first(parent["callee"]) === "describe";
-}
-
 /** `process.env` for a member of a name, `setTimeout()` for a call of a name, `new Date()` for the present time. */
 function globalOf(node: Node): string | undefined {
   if (node.type === "MemberExpression") {
@@ -222,15 +160,4 @@ function globalOf(node: Node): string | undefined {
     return `${String((node["callee"] as Node)["value"])}()`;
   }
   return undefined;
-}
-
-/** A table is an array of data anywhere, or an object of data assigned to a module-level constant. */
-function isTable(node: Node, parents: readonly Node[]): boolean {
-  const atModuleLevel = parents.every((each) => !functionTypes.has(each.type));
-  const literal = node.type === "ArrayExpression" || (node.type === "ObjectExpression" && atModuleLevel);
-  return (literal && !holdsFunction(node)) || node.type === "TemplateLiteral";
-}
-
-function holdsFunction(node: Node): boolean {
-  return functionTypes.has(node.type) || childrenOf(node).some(holdsFunction);
 }

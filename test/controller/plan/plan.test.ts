@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noExcessiveLinesPerFile: much of this file is tables of cases
 import { describe, expect, test } from "@jest/globals";
 import {
   type Allocations,

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noExcessiveLinesPerFile: much of this file is tables of cases
 /**
  * Renders the chart with Helm and checks that it equals the plain manifest, and that each value has only its intended
  * effect. Needs no cluster; Helm is built from Go modules.

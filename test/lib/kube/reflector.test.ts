@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noExcessiveLinesPerFile: much of this file is tables of cases
 import { describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { initialReflector, LIST_TIMEOUT_MS, stepReflector, WATCH_IDLE_MS } from "../../../lib/kube/reflector.ts";
