@@ -2,7 +2,7 @@
  * Prepares what a cross-architecture image needs, in build/image/ARCHITECTURE: Node and the addon of koffi (a foreign
  * function library) from npm, a cross-compiled raw-socket addon, and shared libraries from Debian packages. These are
  * fetched once per version of package-lock.json. The libraries that come with the cross compiler would be simpler to
- * use, but get no security updates.
+ * use, but get no security updates. Delete the directory to fetch Debian's latest libraries.
  */
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";

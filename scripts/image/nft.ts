@@ -1,4 +1,7 @@
-/** Puts Debian's `nft` program into the image, with its shared libraries and licences. */
+/**
+ * Puts Debian's `nft` program into the image, with its shared libraries. Their licences go to /licenses, a release's
+ * SBOM lists the package versions, and Debian publishes their source.
+ */
 import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { parseLdd } from "./base.ts";

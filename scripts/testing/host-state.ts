@@ -1,5 +1,6 @@
 /**
- * Records the parts of the machine that a test cluster could change, so that a test run can prove that it changed none.
+ * Records the parts of the machine that a test cluster could change, so that a test run can prove that it changed none:
+ * sysctls, packages, kubelet files, network namespaces and cgroups.
  */
 import { globSync, lstatSync, readFileSync } from "node:fs";
 import { join } from "node:path";
