@@ -1,5 +1,6 @@
 /** The election's API calls, emitted as effects: reading the VirtualIP, and writing its record by compare-and-set. */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import type { Candidate } from "../candidates/order.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -27,8 +28,8 @@ export function requestRead(context: ElectionContext, reason: ReadReason): void 
 export function backOffApiCalls(context: ElectionContext): void {
   const { state } = context;
   state.failures = Math.min(state.failures + 1, 10);
-  const pauseMs =
-    state.failures === 1 ? 0 : Math.min(TIMES.apiRetryMs * 2 ** (state.failures - 2), TIMES.apiRetryMaxMs);
+  const backoff = { minMs: TIMES.apiRetryMs, maxMs: TIMES.apiRetryMaxMs };
+  const pauseMs = state.failures === 1 ? 0 : backoffMs(backoff, state.failures - 2);
   state.retryAtMs = Math.max(state.retryAtMs, context.now + pauseMs);
 }
 

@@ -3,6 +3,8 @@
  * receives announcements, probes, and the replies to its own probes. It does not receive replies to other hosts,
  * because the switch sends those only to their destination.
  */
+
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import { compareCandidates } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
 import type { MoveReason } from "../reasons.ts";
@@ -248,5 +250,5 @@ export function sendDefenceIfDue(context: ElectionContext): void {
 /** Counts one more probe that found a foreign host on the address, and returns the delay before the next probe. */
 export function nextConflictBackoffMs(context: ElectionContext): number {
   context.state.failures = Math.min(context.state.failures + 1, 10);
-  return Math.min(TIMES.conflictRetryMs * 2 ** (context.state.failures - 1), TIMES.conflictRetryMaxMs);
+  return backoffMs({ minMs: TIMES.conflictRetryMs, maxMs: TIMES.conflictRetryMaxMs }, context.state.failures - 1);
 }

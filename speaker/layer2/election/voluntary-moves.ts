@@ -5,6 +5,8 @@
  * Every move breaks open connections, so the delay before a voluntary move doubles each time. This backoff never delays
  * the take-over of an address that is not being announced.
  */
+
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import { AGENT_RESTART_MS } from "../../eligibility/node.ts";
 import { type Candidate, type CandidateFilter, isDrainedAndReplaceable } from "../candidates/order.ts";
 import { type FaultReason, isVoluntary } from "../reasons.ts";
@@ -165,5 +167,5 @@ function recentVoluntaryMoves(context: ElectionContext): { readonly count: numbe
 }
 
 function voluntaryBackoffMs(moves: number): number {
-  return Math.min(TIMES.voluntaryBackoffMs * 2 ** moves, TIMES.voluntaryBackoffMaxMs);
+  return backoffMs({ minMs: TIMES.voluntaryBackoffMs, maxMs: TIMES.voluntaryBackoffMaxMs }, moves);
 }

@@ -14,6 +14,7 @@ import {
 } from "../../../lib/model/event.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { createTokenBucket, refill, spendTokens, type TokenBucket } from "../../../lib/rate/token-bucket.ts";
 import type { AnnounceFailure, MoveReason } from "../reasons.ts";
 
 export interface SerialStamp extends EventStamp {
@@ -26,37 +27,25 @@ export interface MoveEvent {
   readonly node: string;
   readonly interface: string;
   readonly reason: MoveReason;
-  /** The counter in `VirtualIP.status.holder`, which rises with every write of that field. */
   readonly epoch: number;
 }
 
 /**
- * A token bucket for events. A node that takes over 500 addresses at once emits events for 50 of them, and only counts
- * the rest in a metric.
+ * One event a second, in bursts of 50. A node that takes over 500 addresses at once emits events for 50 of them, and
+ * only counts the rest in a metric.
  */
-export interface EventBudget {
-  readonly tokens: number;
-  /** When `tokens` was last updated, in monotonic milliseconds. */
-  readonly atMs: number;
-}
-
-const BUDGET_BURST = 50;
-const BUDGET_REFILL_PER_SECOND = 1;
-
-export const initialEventBudget: EventBudget = { tokens: BUDGET_BURST, atMs: 0 };
+export const initialEventBudget = createTokenBucket(1, 50, 0);
 
 /**
  * Spends one token per Service. The events of one address are sent all or not at all, so the balance may go negative.
  */
 export function spendEventBudget(
-  budget: EventBudget,
+  before: TokenBucket,
   now: number,
   services = 1,
-): { readonly budget: EventBudget; readonly admitted: boolean } {
-  const tokens = Math.min(BUDGET_BURST, budget.tokens + ((now - budget.atMs) / 1000) * BUDGET_REFILL_PER_SECOND);
-  return tokens < 1
-    ? { budget: { tokens, atMs: now }, admitted: false }
-    : { budget: { tokens: tokens - services, atMs: now }, admitted: true };
+): { readonly budget: TokenBucket; readonly admitted: boolean } {
+  const budget = refill(before, now);
+  return budget.tokens < 1 ? { budget, admitted: false } : { budget: spendTokens(budget, services), admitted: true };
 }
 
 function eventSubjects(vip: VirtualIP): readonly EventSubject[] {

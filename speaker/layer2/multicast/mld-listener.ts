@@ -10,15 +10,16 @@
  *
  * Changes are sent before query responses, at no more than FRAMES_PER_SECOND in total.
  */
-import { assertNever } from "../../../lib/runtime/errors.ts";
-import { drawRandom } from "../../../lib/runtime/random.ts";
+
 import {
   createTokenBucket,
   refill,
   spendTokens,
   type TokenBucket,
   tokensAvailableAt,
-} from "../outgoing/token-bucket.ts";
+} from "../../../lib/rate/token-bucket.ts";
+import { assertNever } from "../../../lib/runtime/errors.ts";
+import { drawRandom } from "../../../lib/runtime/random.ts";
 import { type GroupBits, type MldQuery, type MldRecord, RECORDS_PER_REPORT } from "../packet/mld.ts";
 
 /** Defaults from RFC 3810 sections 9.1, 9.2, 9.3 and 9.11. Robustness is at least 2, even if the querier's is lower. */

@@ -4,14 +4,22 @@
  * backlog, earlier rounds and the request form go first, so that when this node takes over many addresses, every one is
  * announced once before any is announced twice.
  */
+
+import {
+  createTokenBucket,
+  refill,
+  spendTokens,
+  type TokenBucket,
+  tokensAvailableAt,
+} from "../../../lib/rate/token-bucket.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnouncementForm } from "./outgoing-frames.ts";
-import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./token-bucket.ts";
 
 export const ROUNDS = 5;
 export const ROUND_MS = 1100;
 /** Comfortably below the lowest storm control threshold that switches can be configured with. */
 export const FRAMES_PER_SECOND = 1000;
+/** Kept small, so that a switch never sees a broadcast storm. */
 const BURST_FRAMES = 10;
 
 export interface AnnounceRequest {

@@ -6,8 +6,15 @@
  * Another host's probe for the same address does not count as a reply, because several nodes may probe an address at
  * once while they decide which of them will announce it.
  */
+
+import {
+  createTokenBucket,
+  refill,
+  spendTokens,
+  type TokenBucket,
+  tokensAvailableAt,
+} from "../../../lib/rate/token-bucket.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
-import { createTokenBucket, refill, spendTokens, type TokenBucket, tokensAvailableAt } from "./token-bucket.ts";
 
 export const BROADCAST_PROBES = 3;
 /**

@@ -32,6 +32,7 @@
  *   that entry could outlast the fault by ten minutes, during which a failover from that peer would be 100 ms slower.
  */
 
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { TIMES } from "../times.ts";
@@ -84,7 +85,7 @@ export function onDeclaredUnreachable(state: PathState, pathKeys: ReadonlySet<st
 function extendBrokenPath(known: BrokenPath | undefined, instance: string, now: number): BrokenPath {
   if (known !== undefined && now < known.untilMs) return known;
   const count = known === undefined ? 0 : known.count + 1;
-  const delayMs = Math.min(TIMES.brokenPathBackoffMs * 2 ** count, TIMES.brokenPathBackoffMaxMs);
+  const delayMs = backoffMs({ minMs: TIMES.brokenPathBackoffMs, maxMs: TIMES.brokenPathBackoffMaxMs }, count);
   return { instance, sinceMs: now, isReported: false, ...known, untilMs: now + delayMs, count };
 }
 
