@@ -158,6 +158,3 @@ function onFenced(context: ElectionContext): void {
   stopAnnouncing(context, "fenced");
   if (context.state.task.kind !== "write") context.state.task = { kind: "none" };
 }
-
-export { handOverTarget } from "./candidate-order.ts";
-export { initialAddressState } from "./state.ts";

@@ -3,7 +3,6 @@
  * effects in order. Inputs are only queued when they arrive, so many that arrive together cost a single step.
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
-import { assertNever } from "../../../lib/runtime/errors.ts";
 import { type Scheduler, systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { initialSpeakerState } from "../node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
@@ -32,7 +31,7 @@ export interface RunnerOptions {
 
 export class Runner {
   readonly #options: RunnerOptions;
-  readonly #alarm: WakeTimer;
+  readonly #timer: WakeTimer;
   /** Bounded by the inputs that arrive within one turn of the event loop. */
   #inbox: SpeakerInput[] = [];
   #state: SpeakerState;
@@ -42,7 +41,7 @@ export class Runner {
     this.#options = options;
     const { node, instance, clock, announcesDespiteExcludeLabel } = options;
     this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), announcesDespiteExcludeLabel);
-    this.#alarm = new WakeTimer(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
+    this.#timer = new WakeTimer(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
   }
 
   get state(): SpeakerState {
@@ -64,49 +63,13 @@ export class Runner {
     const { state, effects, wakeAt } = stepSpeaker(this.#state, inputs, now);
     this.#state = state;
     for (const effect of effects) this.#execute(effect);
-    this.#alarm.set(wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt, now);
+    this.#timer.set(wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt, now);
     this.#options.onStep(state);
   }
 
   #execute(effect: SpeakerEffect): void {
-    const { executors } = this.#options;
-    const state = this.#state;
-    switch (effect.type) {
-      case "compare-and-set":
-        executors["compare-and-set"](effect, state);
-        break;
-      case "read":
-        executors.read(effect, state);
-        break;
-      case "read-kubelet-lease":
-        executors["read-kubelet-lease"](effect, state);
-        break;
-      case "condition":
-        executors.condition(effect, state);
-        break;
-      case "started-announcing":
-        executors["started-announcing"](effect, state);
-        break;
-      case "stopped-announcing":
-        executors["stopped-announcing"](effect, state);
-        break;
-      case "worker":
-        executors.worker(effect, state);
-        break;
-      case "node-info":
-        executors["node-info"](effect, state);
-        break;
-      case "heartbeat":
-        executors.heartbeat(effect, state);
-        break;
-      case "relist":
-        executors["relist"](effect, state);
-        break;
-      case "exit":
-        executors.exit(effect, state);
-        break;
-      default:
-        assertNever(effect);
-    }
+    // TypeScript cannot see that the executor found by an effect's type accepts that effect.
+    const execute = this.#options.executors[effect.type] as (effect: SpeakerEffect, state: SpeakerState) => void;
+    execute(effect, this.#state);
   }
 }

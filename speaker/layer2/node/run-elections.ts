@@ -1,8 +1,10 @@
 /** Runs the election of each address that has new inputs or a due timer, and rebuilds the worker's table if needed. */
 import { withChanges } from "../../../lib/collections/sharded-map.ts";
 import type { Placement } from "../candidates/placement.ts";
+import { handOverTarget } from "../election/candidate-order.ts";
 import type { AddressState } from "../election/state.ts";
-import { applyFramesFirst, handOverTarget, initialAddressState, stepElection } from "../election/step.ts";
+import { initialAddressState } from "../election/state.ts";
+import { applyFramesFirst, stepElection } from "../election/step.ts";
 import type { Effect, Input, SpeakerView } from "../election/types.ts";
 import { onDeclaredUnreachable } from "../peers/broken-paths.ts";
 import { requestKubeletReads } from "../peers/cut-off.ts";
