@@ -9,6 +9,7 @@ import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { ok } from "../../../lib/runtime/result.ts";
 import { ANY_ENDPOINT, addressEndpoints, type ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import type { NodeInterface } from "./interfaces.ts";
 import { interfacesForAddress } from "./interfaces.ts";
 import {
   type AddressInfo,
@@ -35,7 +36,6 @@ import {
 import { type ArpProxy, findArpProxy } from "./proxy-arp.ts";
 import { rendezvousWeights } from "./rendezvous.ts";
 import { groupBySegment } from "./segments.ts";
-import { subnetClassifier } from "./subnet-classes.ts";
 
 /** The result of evaluating all nodes for a group of addresses. */
 interface Group {
@@ -203,5 +203,27 @@ function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot, inte
     isReady: own.node?.ready !== false,
     isDrained: own.node?.drained === true,
     ...interfaces,
+  };
+}
+
+/**
+ * Returns a function that numbers the intervals between the boundaries of all these interfaces' subnets. Two addresses
+ * of one IP family with the same number are in exactly the same subnets. A lookup is a binary search, because every
+ * node may have a subnet of its own for its pods.
+ */
+export function subnetClassifier(interfaces: readonly NodeInterface[]): (ip: Ip) => number {
+  const distinct = { 4: new Set<bigint>(), 6: new Set<bigint>() };
+  for (const { networks } of interfaces)
+    for (const { family, first, last } of networks) distinct[family].add(first).add(last + 1n);
+  const sorted = (values: ReadonlySet<bigint>) => [...values].sort((left, right) => (left < right ? -1 : 1));
+  const boundaries = { 4: sorted(distinct[4]), 6: sorted(distinct[6]) };
+  return ({ family, value }) => {
+    let [low, high] = [0, boundaries[family].length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((boundaries[family][middle] as bigint) <= value) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   };
 }

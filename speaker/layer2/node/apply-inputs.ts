@@ -15,12 +15,11 @@ import {
 } from "../candidates/kernel-replies.ts";
 import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
 import type { Input } from "../election/types.ts";
-import { withoutPath } from "../peers/broken-paths.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
 import { onKubeletLease } from "../peers/cut-off.ts";
-import { pathKey } from "../peers/path.ts";
+import { keepPathsWithCarrier, pathKey, withoutPath } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
-import { keepPathsWithCarrier, onVerdict } from "../peers/verdicts.ts";
+import { onVerdict } from "../peers/verdicts.ts";
 import { onScanProbeResult } from "../scan/scan.ts";
 import type { FromWorker } from "../worker/messages.ts";
 import { type Batch, queueInput } from "./batch.ts";

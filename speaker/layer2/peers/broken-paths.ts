@@ -106,14 +106,6 @@ export function refreshBrokenPaths(state: PathState & { readonly peerLeases: Pee
   return changed ? kept : brokenPaths;
 }
 
-/** Returns the map without `key`, or the same map if the key is absent. */
-export function withoutPath<T>(paths: ReadonlyMap<string, T>, key: string): ReadonlyMap<string, T> {
-  if (!paths.has(key)) return paths;
-  const kept = new Map(paths);
-  kept.delete(key);
-  return kept;
-}
-
 /**
  * Whether a working path would produce a reply: both ends have carrier, the peer's Lease is fresh, and there is an
  * address to probe.

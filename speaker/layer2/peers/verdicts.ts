@@ -10,7 +10,7 @@ import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import type { Verdict } from "../detector/types.ts";
 import type { BrokenPath, BrokenPaths } from "./broken-paths.ts";
 import { type ConnectivityState, connectivityToPublish } from "./connectivity.ts";
-import { parsePathKey, pathKey } from "./path.ts";
+import { pathKey } from "./path.ts";
 import { type Peers, peerInstance } from "./peers.ts";
 
 /** The detector repeats a verdict every second while it keeps probing the peer. One that is not repeated expires. */
@@ -70,15 +70,6 @@ export function onVerdict(
     actionable: false,
     brokenPath: undefined,
   });
-}
-
-/** Drops the entries, keyed by pathKey, of interfaces without carrier. The detector forgets the peers there too. */
-export function keepPathsWithCarrier<T>(
-  byPath: ReadonlyMap<string, T>,
-  interfaces: readonly InterfaceInfo[],
-): ReadonlyMap<string, T> {
-  const kept = [...byPath].filter(([key]) => hasCarrier(interfaces, parsePathKey(key).ownInterface));
-  return kept.length === byPath.size ? byPath : new Map(kept);
 }
 
 interface EvaluationState {

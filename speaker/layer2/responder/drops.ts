@@ -1,7 +1,8 @@
-/**
- * The worker counts, by reason, the received ARP, NDP and MLD frames that it drops. This file decides which reasons
- * point to a broken or hostile host on the segment, and when to log them.
- */
+/** Which of the reasons for dropping a frame point to a broken or hostile host, and which host that is. */
+
+import { MAC_BYTES } from "../../../lib/address/mac.ts";
+import { copyBytes, macText } from "../../sockets/bytes.ts";
+import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
 import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";
 
@@ -52,38 +53,25 @@ export function isMalformed(outcome: string): boolean {
   return MALFORMED.has(outcome);
 }
 
-/**
- * Frames that the kernel dropped because a receive queue was full. They are not malformed, but are logged too, since
- * this should never happen.
- */
-const OVERFLOW = "receive-dropped";
+/** Remembers the source MAC of the last malformed frame for each drop reason. */
+export class MalformedSenders {
+  /**
+   * Bounded by the fixed list of reasons. Each buffer is allocated once, because this code runs for every frame of a
+   * flood.
+   */
+  readonly #lastMacByReason = new Map<string, Uint8Array>();
 
-/** At most one line is logged in this interval, however many frames are dropped. */
-export const LOG_INTERVAL_MS = 60_000;
+  record(reason: string, bytes: Uint8Array, offset: number, end: number): void {
+    if (end - offset < ETHERNET_HEADER_BYTES) return;
+    let mac = this.#lastMacByReason.get(reason);
+    if (mac === undefined) {
+      mac = new Uint8Array(MAC_BYTES);
+      this.#lastMacByReason.set(reason, mac);
+    }
+    copyBytes(bytes, offset + ETHERNET_SOURCE_OFFSET, mac, 0, MAC_BYTES);
+  }
 
-export interface DropLogState {
-  readonly loggedMs: number;
-  /** The worker's running totals when the last line was logged. Bounded by the fixed list of reasons. */
-  readonly loggedTotals: Readonly<Record<string, number>>;
-}
-
-export const initialDropLog: DropLogState = { loggedMs: Number.NEGATIVE_INFINITY, loggedTotals: {} };
-
-/** The content of a log line: the frames dropped since the previous line, by reason. */
-export type DropLine = Readonly<Record<string, number>>;
-
-/** Handles new totals from the worker. Returns a line if a count has increased and the last line is old enough. */
-export function stepDropLog(
-  state: DropLogState,
-  totals: Readonly<Record<string, number>>,
-  now: number,
-): { readonly state: DropLogState; readonly line: DropLine | undefined } {
-  if (now - state.loggedMs < LOG_INTERVAL_MS) return { state, line: undefined };
-  const reasons = Object.keys(totals).filter((reason) => isMalformed(reason) || reason === OVERFLOW);
-  const increases = reasons
-    .map((reason): [string, number] => [reason, (totals[reason] ?? 0) - (state.loggedTotals[reason] ?? 0)])
-    .filter(([, increase]) => increase > 0);
-  if (increases.length === 0) return { state, line: undefined };
-  const loggedTotals = Object.fromEntries(reasons.map((reason) => [reason, totals[reason] ?? 0]));
-  return { state: { loggedMs: now, loggedTotals }, line: Object.fromEntries(increases) };
+  get macs(): Readonly<Record<string, string>> {
+    return Object.fromEntries([...this.#lastMacByReason].map(([reason, mac]) => [reason, macText(mac, 0)]));
+  }
 }

@@ -13,8 +13,7 @@ import { ETHER_TYPE_ARP, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES } from "../packe
 import { IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_HOP_BY_HOP } from "../packet/ipv6.ts";
 import type { AddressIndex } from "../responder/address-index.ts";
 import type { Counters } from "../responder/counters.ts";
-import { isMalformed } from "../responder/drops.ts";
-import { MalformedSenders } from "../responder/malformed-senders.ts";
+import { isMalformed, MalformedSenders } from "../responder/drops.ts";
 import {
   type AddressClaim,
   type BroadcastRequest,

@@ -18,7 +18,12 @@ import type { AnnounceRequest } from "../outgoing/announcer.ts";
 import type { ProbeReply } from "../outgoing/prober.ts";
 import { Counters } from "../responder/counters.ts";
 import type { AddressClaim } from "../responder/responder.ts";
-import { type FrameHandler, InterfaceSockets, type OpenInterface } from "../sockets/interface-sockets.ts";
+import {
+  type FrameHandler,
+  InterfaceSockets,
+  type OpenInterface,
+  type ReconcileResult,
+} from "../sockets/interface-sockets.ts";
 import { AddressTable } from "./address-table.ts";
 import { ConflictMonitor } from "./conflict-monitor.ts";
 import { DetectorRunner } from "./detector-runner.ts";
@@ -37,7 +42,6 @@ import { ObservedAnnouncements } from "./observed-announcements.ts";
 import { RedirectCorrector } from "./redirects.ts";
 import { SameSegmentDetector } from "./same-segment.ts";
 import { FrameSender, type ProbeResult } from "./sender.ts";
-import { SocketFailures } from "./socket-failures.ts";
 
 const MAX_POLL_MS = 50;
 /** Further messages wait for the next iteration. */
@@ -70,7 +74,8 @@ export class FrameLoop {
    * The replies collected while frames are read. They go to `#sender` together. Bounded by the frames of one iteration.
    */
   #probeReplies: ProbeReply[] = [];
-  readonly #failures = new SocketFailures();
+  /** Why sockets could not be opened, by interface name. Bounded by the node's links. */
+  #socketFailures: ReadonlyMap<string, string> = new Map();
   #now = bootMs();
   #wakeAt = 0;
   #housekeepingAt = 0;
@@ -229,13 +234,22 @@ export class FrameLoop {
   /** Updates the sockets, multicast groups and scheduled announcements after the links or the table have changed. */
   #reconcile(): void {
     const { failures, recreated } = this.#sockets.reconcile(this.#knownLinks, this.#table.interfaces());
-    for (const message of this.#failures.update(failures)) this.#post(message);
+    this.#reportSocketFailures(failures);
     for (const address of this.#table.takeInvalid()) this.#post({ type: "invalid-address", address });
     this.#groups.updateLinks(this.#knownLinks, this.#links.rejoins, this.#now);
     this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
     for (const iface of recreated) this.#onInterfaceRecreated(iface);
     this.#sender.cancelUnheldAnnouncements(this.#isHeld, this.#now);
     this.#watchSockets();
+  }
+
+  /** Reports the failures that are new or have changed, and the end of the last one. */
+  #reportSocketFailures(failures: ReconcileResult["failures"]): void {
+    const before = this.#socketFailures;
+    this.#socketFailures = new Map(failures.map(({ name, message }) => [name, message]));
+    for (const { name, message } of failures)
+      if (before.get(name) !== message) this.#post({ type: "failed", message: `${name}: ${message}`, fatal: false });
+    if (before.size > 0 && failures.length === 0) this.#post({ type: "recovered" });
   }
 
   /**
@@ -314,7 +328,7 @@ export class FrameLoop {
     this.#post({ type: "worker-alive" });
     this.#checkDrops();
     if (this.#redirects.closeExpired(this.#now)) this.#watchSockets();
-    if (this.#failures.hasFailures) this.#reconcile();
+    if (this.#socketFailures.size > 0) this.#reconcile();
     if (this.#table.expireFinishedProbes(this.#now))
       this.#groups.setWantedGroups(this.#table.groupKeys(this.#sockets), this.#now);
     const counters = this.#counters.takeReport(this.#now);

@@ -5,9 +5,13 @@ import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { FromWorker, ToWorker } from "./messages.ts";
-import { MAX_MISSED_TICKS, WorkerWatchdog } from "./worker-watchdog.ts";
 
 const ALIVE_INTERVAL_MS = 1000;
+/**
+ * A tick is one second, and the worker posts a message every second. The worker recovers from shorter stalls without a
+ * restart.
+ */
+export const MAX_MISSED_TICKS = 10;
 const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
 /**
@@ -112,5 +116,33 @@ export class FramePort {
     this.#port.close();
     if (this.#wakeFd !== undefined) closeSync(this.#wakeFd);
     this.#wakeFd = undefined;
+  }
+}
+
+/**
+ * The main thread's watchdog. A hung worker replies to nothing, but the main thread keeps renewing the node's Lease, so
+ * the node looks healthy and would be given addresses again and again. The process must therefore exit, and the kubelet
+ * restarts it.
+ *
+ * The watchdog counts ticks of the main thread's timer, not elapsed time, so that it does not fire when both threads
+ * were delayed. A process that was paused for a minute sees a single tick. On a loaded machine, where both threads wait
+ * for a CPU, the ticks are delayed as much as the worker.
+ */
+export class WorkerWatchdog {
+  /**
+   * Ticks since the worker's last message. Undefined before its first message. A worker that hangs that early is not
+   * restarted, but the pod then never becomes ready or acquires its Lease, so it is given no addresses.
+   */
+  #missedTicks: number | undefined;
+
+  onWorkerMessage(): void {
+    this.#missedTicks = 0;
+  }
+
+  /** Counts a timer tick. Returns true exactly once, when the worker has missed too many. */
+  tick(): boolean {
+    if (this.#missedTicks === undefined) return false;
+    this.#missedTicks += 1;
+    return this.#missedTicks === MAX_MISSED_TICKS;
   }
 }

@@ -1,6 +1,6 @@
 /** The frame worker under a flood of malformed and forged frames; see frame-worker.e2e.ts. Needs root. */
 import { afterAll, beforeAll, expect, jest, test } from "@jest/globals";
-import { LOG_INTERVAL_MS } from "../../../speaker/layer2/responder/drops.ts";
+import { LOG_INTERVAL_MS } from "../../../speaker/layer2/io/drop-log.ts";
 import {
   OTHER_ADDRESS_REPORT_LIMITS,
   OWN_ADDRESS_REPORT_LIMITS,

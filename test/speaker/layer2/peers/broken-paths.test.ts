@@ -13,8 +13,8 @@ import {
   onDeclaredUnreachable,
   refreshBrokenPaths,
   reportedBrokenPaths,
-  withoutPath,
 } from "../../../../speaker/layer2/peers/broken-paths.ts";
+import { withoutPath } from "../../../../speaker/layer2/peers/path.ts";
 import type { Peer } from "../../../../speaker/layer2/peers/peers.ts";
 import { isolatedInterfaces, onVerdict } from "../../../../speaker/layer2/peers/verdicts.ts";
 import { TIMES } from "../../../../speaker/layer2/times.ts";

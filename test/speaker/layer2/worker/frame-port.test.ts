@@ -1,5 +1,5 @@
 import { expect, test } from "@jest/globals";
-import { MAX_MISSED_TICKS, WorkerWatchdog } from "../../../../speaker/layer2/worker/worker-watchdog.ts";
+import { MAX_MISSED_TICKS, WorkerWatchdog } from "../../../../speaker/layer2/worker/frame-port.ts";
 
 const turns = (watch: WorkerWatchdog, count: number): readonly boolean[] =>
   Array.from({ length: count }, () => watch.tick());
