@@ -1,35 +1,4 @@
-/**
- * ARP for IPv4 over Ethernet (RFC 826; announcements and probes: RFC 5227 sections 1.1, 2.1 and 2.3).
- *
- *      0                   1                   2                   3
- *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
- *     +-------------------------------+-------------------------------+
- *   0 |  hardware type = 1 (Ethernet) |  protocol type = 0x0800 (IPv4)|
- *     +---------------+---------------+-------------------------------+
- *   4 | hw length = 6 | pr length = 4 | operation: 1 request, 2 reply |
- *     +---------------+---------------+-------------------------------+
- *   8 |                  sender MAC, SHA (6 bytes)                    |
- *     +                               +-------------------------------+
- *  12 |                               |       sender IPv4, SPA        |
- *     +-------------------------------+-------------------------------+
- *  16 |      sender IPv4, SPA         |                               |
- *     +-------------------------------+                               +
- *  20 |                  target MAC, THA (6 bytes)                    |
- *     +---------------------------------------------------------------+
- *  24 |                  target IPv4, TPA                             |
- *     +---------------------------------------------------------------+
- */
-import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
-import {
-  addressBytes,
-  addressText,
-  copyBytes,
-  macBytes,
-  macText,
-  read16,
-  read32,
-  write16,
-} from "../../sockets/bytes.ts";
+import { addressBytes, copyBytes, macBytes, read16, read32, write16 } from "../../sockets/bytes.ts";
 import {
   ETHER_TYPE_ARP,
   ETHER_TYPE_OFFSET,
@@ -81,19 +50,6 @@ export function validateArp(bytes: Uint8Array, offset: number, end: number): Arp
   if (operation !== ARP_REQUEST && operation !== ARP_REPLY) return "arp-operation";
   if (!isUnicastMac(bytes, offset + ARP_SENDER_MAC_OFFSET)) return "arp-sender-mac";
   return undefined;
-}
-
-/** Decodes the packet at `offset`. `end` is the end of the frame. */
-export function decodeArp(bytes: Uint8Array, offset: number, end: number): Result<ArpPacket, ArpDropReason> {
-  const problem = validateArp(bytes, offset, end);
-  if (problem !== undefined) return fail(problem);
-  return ok({
-    operation: read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REQUEST ? "request" : "reply",
-    senderMac: macText(bytes, offset + ARP_SENDER_MAC_OFFSET),
-    senderIp: addressText(bytes, offset + ARP_SENDER_IP_OFFSET, 4),
-    targetMac: macText(bytes, offset + ARP_TARGET_MAC_OFFSET),
-    targetIp: addressText(bytes, offset + ARP_TARGET_IP_OFFSET, 4),
-  });
 }
 
 /** Writes the packet at `offset` and returns its end offset. Throws on malformed addresses. */

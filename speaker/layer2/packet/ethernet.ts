@@ -1,20 +1,4 @@
-/**
- * The Ethernet II header (IEEE 802.3 clause 3, RFC 894).
- *
- *      0                   1                   2                   3
- *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
- *     +-------------------------------------------------------+-------+
- *   0 |                  destination (6 bytes)                        |
- *     +                               +-------------------------------+
- *   4 |                               |                               |
- *     +-------------------------------+                               +
- *   8 |                    source (6 bytes)                           |
- *     +-------------------------------+-------------------------------+
- *  12 |           EtherType           |  payload …
- *     +-------------------------------+
- */
-import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
-import { copyBytes, isZero, macBytes, macText, read16, write16 } from "../../sockets/bytes.ts";
+import { copyBytes, isZero, macBytes, write16 } from "../../sockets/bytes.ts";
 
 export const ETHERNET_HEADER_BYTES = 14;
 export const ETHERNET_DESTINATION_OFFSET = 0;
@@ -32,16 +16,6 @@ export interface EthernetHeader {
 
 /** The reason for dropping a frame: it is shorter than the header. */
 export type EthernetDrop = "ethernet-short";
-
-/** Decodes the header at `offset`. `end` is the end of the frame. */
-export function decodeEthernet(bytes: Uint8Array, offset: number, end: number): Result<EthernetHeader, EthernetDrop> {
-  if (end - offset < ETHERNET_HEADER_BYTES) return fail("ethernet-short");
-  return ok({
-    destination: macText(bytes, offset),
-    source: macText(bytes, offset + ETHERNET_SOURCE_OFFSET),
-    etherType: read16(bytes, offset + ETHER_TYPE_OFFSET),
-  });
-}
 
 /** Writes the header at `offset` and returns the offset of the payload. Throws on malformed MACs. */
 export function encodeEthernet(header: EthernetHeader, out: Uint8Array, offset: number): number {

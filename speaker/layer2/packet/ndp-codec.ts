@@ -1,9 +1,4 @@
-/**
- * Encodes and decodes neighbour solicitations and advertisements, and builds the reply to a solicitation. The packet
- * layouts are in ndp.ts and ipv6.ts.
- */
-import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
-import { addressBytes, addressText, copyBytes, fillBytes, macBytes, macText, write16 } from "../../sockets/bytes.ts";
+import { addressBytes, copyBytes, fillBytes, macBytes, write16 } from "../../sockets/bytes.ts";
 import {
   ETHER_TYPE_IPV6,
   ETHER_TYPE_OFFSET,
@@ -22,12 +17,10 @@ import {
   ND_FLAGS_OFFSET,
   ND_MESSAGE_BYTES,
   ND_TARGET_OFFSET,
-  type NdDrop,
   NEIGHBOR_ADVERTISEMENT,
   NEIGHBOR_SOLICITATION,
   SOURCE_LINK_LAYER,
   TARGET_LINK_LAYER,
-  validateNd,
   writeChecksum,
 } from "./ndp.ts";
 
@@ -58,33 +51,6 @@ export interface NeighborAdvertisement {
 }
 
 export type NdMessage = NeighborSolicitation | NeighborAdvertisement;
-
-/**
- * Decodes the IPv6 packet at `offset`. `end` is the end of the frame. Unknown options are skipped (RFC 4861 section
- * 4.6).
- */
-export function decodeNd(bytes: Uint8Array, offset: number, end: number): Result<NdMessage, NdDrop> {
-  const problem = validateNd(bytes, offset, end);
-  if (problem !== undefined) return fail(problem);
-  const icmpOffset = offset + IPV6_HEADER_BYTES;
-  const isSolicitation = bytes[icmpOffset] === NEIGHBOR_SOLICITATION;
-  const optionOffset = findLinkLayerOption(bytes, offset, isSolicitation ? SOURCE_LINK_LAYER : TARGET_LINK_LAYER);
-  const common = {
-    source: addressText(bytes, offset + IPV6_SOURCE_OFFSET, 16),
-    destination: addressText(bytes, offset + IPV6_DESTINATION_OFFSET, 16),
-    target: addressText(bytes, icmpOffset + ND_TARGET_OFFSET, 16),
-    ...(optionOffset < 0 ? {} : { linkLayer: macText(bytes, optionOffset) }),
-  };
-  if (isSolicitation) return ok({ type: "solicitation", ...common });
-  const flags = bytes[icmpOffset + ND_FLAGS_OFFSET] as number;
-  return ok({
-    type: "advertisement",
-    ...common,
-    router: (flags & FLAG_ROUTER) !== 0,
-    solicited: (flags & FLAG_SOLICITED) !== 0,
-    override: (flags & FLAG_OVERRIDE) !== 0,
-  });
-}
 
 /** Writes the IPv6 packet at `offset` and returns its end offset. Throws on malformed addresses. */
 export function encodeNd(message: NdMessage, out: Uint8Array, offset: number): number {

@@ -90,8 +90,6 @@ export type ResponderDrop =
  */
 export type FrameOutcome = "arp-reply" | "na-reply" | "na-reply-bare" | ResponderDrop;
 
-export const MAX_REPLY_BYTES = Math.max(ARP_FRAME_BYTES, NA_FRAME_BYTES);
-
 export interface ReceivingInterface {
   readonly name: string;
   readonly mac: Uint8Array;

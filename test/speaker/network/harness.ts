@@ -3,9 +3,10 @@
  * send requests.
  */
 
-import { decodeNd, type NdMessage } from "../../../speaker/layer2/packet/ndp-codec.ts";
+import type { NdMessage } from "../../../speaker/layer2/packet/ndp-codec.ts";
 import type { TableEntry } from "../../../speaker/layer2/responder/address-index.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
+import { decodeNd } from "../layer2/packet/decoders.ts";
 import { hex } from "../layer2/packet/fixtures.ts";
 import type { AgentMessage } from "./agent.ts";
 import {

@@ -2,12 +2,12 @@ import { describe, expect, test } from "@jest/globals";
 import {
   ARP_BYTES,
   type ArpPacket,
-  decodeArp,
   encodeArp,
   validateArp,
   writeArpReply,
 } from "../../../../speaker/layer2/packet/arp.ts";
-import { decodeEthernet, ETHER_TYPE_ARP, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
+import { ETHER_TYPE_ARP, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
+import { decodeArp, decodeEthernet } from "./decoders.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 
 const A = "02:00:00:00:00:0a";

@@ -4,22 +4,22 @@
  * fuzz.ts for longer runs.
  */
 import { describe, expect, test } from "@jest/globals";
-import { type ArpDropReason, decodeArp, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
-import { decodeEthernet, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
+import { type ArpDropReason, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
+import { encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
 import { type NdDrop, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
-import { decodeNd, encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
+import { encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
 import { readRedirect } from "../../../../speaker/layer2/packet/redirect.ts";
 import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
 import {
   detectAlarm,
   detectClaim,
-  MAX_REPLY_BYTES,
   type ResponderDrop,
   replyBytes,
   respond,
 } from "../../../../speaker/layer2/responder/responder.ts";
 import { type Echo, encodeEchoRequest, isEchoReply } from "../../../../speaker/sockets/icmp-echo.ts";
 import { longTest } from "../../../long-test.ts";
+import { decodeArp, decodeEthernet, decodeNd, MAX_REPLY_BYTES } from "./decoders.ts";
 import { hex, toHex } from "./fixtures.ts";
 import {
   assertKnownReason,

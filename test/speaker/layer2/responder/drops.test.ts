@@ -8,7 +8,8 @@ import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
 import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
 import { isMalformed } from "../../../../speaker/layer2/responder/drops.ts";
 import { createMacSet } from "../../../../speaker/layer2/responder/mac-set.ts";
-import { MAX_REPLY_BYTES, type ResponderDrop, respond } from "../../../../speaker/layer2/responder/responder.ts";
+import { type ResponderDrop, respond } from "../../../../speaker/layer2/responder/responder.ts";
+import { MAX_REPLY_BYTES } from "../packet/decoders.ts";
 import { frame, hex } from "../packet/fixtures.ts";
 
 const index = buildIndex({

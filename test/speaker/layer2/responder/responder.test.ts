@@ -4,12 +4,11 @@ import {
   writeDetectorProbe,
   writeProbe,
 } from "../../../../speaker/layer2/outgoing/outgoing-frames.ts";
-import { decodeArp } from "../../../../speaker/layer2/packet/arp.ts";
 import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
-import { decodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
 import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
 import { createMacSet } from "../../../../speaker/layer2/responder/mac-set.ts";
-import { detectClaim, MAX_REPLY_BYTES, replyBytes, respond } from "../../../../speaker/layer2/responder/responder.ts";
+import { detectClaim, replyBytes, respond } from "../../../../speaker/layer2/responder/responder.ts";
+import { decodeArp, decodeNd, MAX_REPLY_BYTES } from "../packet/decoders.ts";
 import { frame, hex, toHex } from "../packet/fixtures.ts";
 
 const ME = "02:00:00:00:00:0c";
