@@ -1,4 +1,6 @@
 /** The reasons why an address moves, why a node stops announcing it, and why a node may not announce it. */
+
+import type { Holder } from "../../lib/model/virtual-ip.ts";
 import type { EndpointExclusion } from "../eligibility/endpoints.ts";
 import type { NodeExclusion } from "../eligibility/node.ts";
 
@@ -70,6 +72,11 @@ export const MOVE_REASONS = [
   "same-node-restart",
 ] as const;
 export type MoveReason = (typeof MOVE_REASONS)[number];
+
+/** Why the address moved to the node that the record names. */
+export function recordedMoveReason(record: Holder | undefined): MoveReason {
+  return (record?.reason ?? "first-holder") as MoveReason;
+}
 
 /**
  * Whether the move is voluntary, meaning that the holder could have kept the address. Voluntary moves are delayed, and

@@ -83,6 +83,8 @@ export const TIMES = {
   cutOffRankDelayMs: 8_000,
   /** The retry delay when a peer that the record does not name replies for the address. */
   peerRetryMs: 2_000,
+  /** The retry delay when a probe could not be sent. */
+  unsentProbeRetryMs: 1_000,
   /** The retry delay when a foreign host uses an address before its first announcement. Doubles up to the maximum. */
   conflictRetryMs: 5_000,
   conflictRetryMaxMs: 60_000,
@@ -120,6 +122,10 @@ export const TIMES = {
    * instead.
    */
   unheldProbeIntervalMs: 600_000,
+  /** The delay before the first such probe of a new address, whose endpoints often appear a moment later. */
+  newAddressProbeDelayMs: 1_000,
+  /** The same for any other address. A node announced it until now, so a foreign host is unlikely to have it yet. */
+  withdrawnAddressProbeDelayMs: 60_000,
   /** A condition that did not appear on the object, or was overwritten, is written again after this time. */
   conditionRewriteMs: 30_000,
   /**

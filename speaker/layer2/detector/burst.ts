@@ -15,7 +15,7 @@ import {
   startProbe,
   type Target,
 } from "./target.ts";
-import type { DetectorEffect } from "./types.ts";
+import type { DetectorEffect, ProbeKind } from "./types.ts";
 import { selectWitnesses } from "./witnesses.ts";
 
 /** What is needed to update one target in one step of the detector. */
@@ -38,7 +38,7 @@ export interface TargetContext {
  */
 const WITNESS_GROUPS = 4;
 
-export function sendProbe(context: TargetContext, kind: "vip" | "node", address: string, isBroadcast: boolean): void {
+export function sendProbe(context: TargetContext, kind: ProbeKind, address: string, isBroadcast = false): void {
   context.effects.push({
     type: "send-probe",
     probe: startProbe(context.target, kind, address, isBroadcast, context.now),
@@ -46,8 +46,9 @@ export function sendProbe(context: TargetContext, kind: "vip" | "node", address:
 }
 
 /** `suspectVip` is the VIP whose probe was lost, or that the alarm was about. */
-export function startBurst(context: TargetContext, suspectVip: string, startedByAlarm: boolean): void {
+export function startBurst(context: TargetContext, suspectVip: string, cause: "loss" | "alarm"): void {
   const { target, now } = context;
+  const startedByAlarm = cause === "alarm";
   target.burst = {
     startedMs: now,
     suspect: suspectVip,
@@ -143,7 +144,7 @@ function probeWitnesses(context: TargetContext, burst: Burst, unansweredProbes: 
   return { ...burst, witnesses };
 }
 
-export function applyReplyToBurst(target: MutableTarget, kind: "vip" | "node", address: string): void {
+export function applyReplyToBurst(target: MutableTarget, kind: ProbeKind, address: string): void {
   const { burst } = target;
   if (burst === undefined) return;
   if (kind === "node") target.burst = { ...burst, nodeReplied: true };

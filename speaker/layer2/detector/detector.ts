@@ -319,7 +319,7 @@ function onAlarm(step: StepContext, alarm: Alarm): void {
     if (isFromTarget(target, alarm.mac) || !target.vips.includes(alarm.address)) continue;
     const isBusy = target.burst !== undefined || target.verdict !== undefined;
     if (isBusy || !canBeDeclaredFailed(target) || now < target.lastBurstMs + REPEAT_INTERVAL_MS) continue;
-    modifyTarget(step, target, (context) => startBurst(context, alarm.address, true));
+    modifyTarget(step, target, (context) => startBurst(context, alarm.address, "alarm"));
   }
 }
 
@@ -381,7 +381,7 @@ function sendKeepalive(context: TargetContext, targetCount: number): void {
     now - target.lastReplyMs > 3 * KEEPALIVE_INTERVAL_MS
   )
     target.mac = "";
-  const address = needsSpeakerReply ? nextVip(target, () => false) : undefined;
+  const address = needsSpeakerReply ? nextVip(target) : undefined;
   if (address === undefined) nodesToProbe.push(target.key);
   else context.effects.push({ type: "send-probe", probe: startProbe(target, "vip", address, false, now) });
 }

@@ -25,6 +25,7 @@ import {
   STEADY_INTERVAL_MS,
   type Target,
 } from "./target.ts";
+import type { ProbeKind } from "./types.ts";
 import {
   applyReplyToVerdict,
   clearVerdict,
@@ -72,14 +73,14 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
-  const address = nextVip(target, () => false);
+  const address = nextVip(target);
   // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
   // fallen behind, schedule from now.
   target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
-  if (address !== undefined) sendProbe(context, "vip", address, false);
+  if (address !== undefined) sendProbe(context, "vip", address);
 }
 
-function onLoss(context: TargetContext, kind: "vip" | "node", address: string): void {
+function onLoss(context: TargetContext, kind: ProbeKind, address: string): void {
   const { target } = context;
   const { burst, verdict } = target;
   if (kind === "node") {
@@ -101,7 +102,7 @@ function onLoss(context: TargetContext, kind: "vip" | "node", address: string): 
   // If the target has never replied for any VIP, the network may be filtering replies for VIPs, and this loss proves
   // nothing. Probe its node address instead, and start a burst only once sixteen probes in a row, of either kind, are
   // lost.
-  if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, false);
+  if (target.hasSpeakerReplied || target.lossStreak.count >= LOSSES_FOR_VERDICT) startBurst(context, address, "loss");
   else context.nodesToProbe.push(target.key);
 }
 

@@ -292,7 +292,7 @@ function recordRoundTrip(target: MutableTarget, roundTripMs: number, now: number
 }
 
 /** Advances the rotation and returns the next VIP that is not skipped, or undefined if all are. */
-export function nextVip(target: MutableTarget, skip: (address: string) => boolean): string | undefined {
+export function nextVip(target: MutableTarget, skip: (address: string) => boolean = () => false): string | undefined {
   const { vips } = target;
   for (let step = 0; step < vips.length; step++) {
     const index = (target.nextVipIndex + step) % vips.length;

@@ -107,6 +107,12 @@ export type DetectorInput =
   /** A timer is due, and every frame that has arrived has been read. */
   | { readonly type: "tick" };
 
+/**
+ * The main thread acts on each report of a verdict for this long, and a watcher repeats its report every second. A
+ * detector that is not a watcher of the target also drops its verdict after this time.
+ */
+export const VERDICT_TTL_MS = 3_000;
+
 export type VerdictKind =
   /** Neither the VIPs nor the node's own address get a reply. The VIPs can move at once. */
   | "gone"

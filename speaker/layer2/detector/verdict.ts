@@ -16,13 +16,9 @@ import {
   type Target,
 } from "./target.ts";
 import type { VerdictKind } from "./types.ts";
+import { type ProbeKind, VERDICT_TTL_MS } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
-/**
- * The main thread acts on each report of a verdict for this long. If this node is not a watcher of the target, the
- * detector also drops the verdict after this time.
- */
-const VERDICT_TTL_MS = 3_000;
 /**
  * How long after its verdict a node that is not a watcher probes the target again. This applies only if the target's
  * kernel still replies. Such a target has two seconds to recover before its addresses are taken over.
@@ -101,7 +97,7 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
     return;
   }
   target.dueAt = now + STEADY_INTERVAL_MS;
-  const address = nextVip(target, () => false);
+  const address = nextVip(target);
   const isAlarm = target.plan.watched && verdict.kind !== "addresses" && now >= verdict.alarmAt;
   if (isAlarm && target.verdict !== undefined)
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
@@ -109,10 +105,10 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
   if (verdict.kind === "addresses") {
     // Probe a failed VIP as well. Taking all VIPs in turn may not reach it again before it is taken over.
     const failedVip = verdict.addresses[Math.floor(now / STEADY_INTERVAL_MS) % verdict.addresses.length];
-    if (failedVip !== undefined && failedVip !== address) sendProbe(context, "vip", failedVip, false);
+    if (failedVip !== undefined && failedVip !== address) sendProbe(context, "vip", failedVip);
   }
   const nodeIp = nodeAddress(target);
-  if (nodeIp !== "" && verdict.kind !== "addresses") sendProbe(context, "node", nodeIp, false);
+  if (nodeIp !== "" && verdict.kind !== "addresses") sendProbe(context, "node", nodeIp);
 }
 
 function recheckUnwatchedTarget(context: TargetContext, verdict: ActiveVerdict): void {
@@ -120,7 +116,7 @@ function recheckUnwatchedTarget(context: TargetContext, verdict: ActiveVerdict):
   const isLast = now >= verdict.untilMs - VERDICT_TTL_MS + RECHECK_DELAY_MS + RECHECK_DURATION_MS;
   target.dueAt = isLast ? Number.POSITIVE_INFINITY : now + STEADY_INTERVAL_MS;
   const address = nextVip(target, (vip) => verdict.kind === "addresses" && !verdict.addresses.includes(vip));
-  if (address !== undefined) sendProbe(context, "vip", address, false);
+  if (address !== undefined) sendProbe(context, "vip", address);
 }
 
 export function clearVerdict(target: MutableTarget, now: number): void {
@@ -137,7 +133,7 @@ export function isProbedContinuously(target: Target): boolean {
 export function applyReplyToVerdict(
   context: TargetContext,
   verdict: ActiveVerdict,
-  probeKind: "vip" | "node",
+  probeKind: ProbeKind,
   address: string,
 ): void {
   const { target, now } = context;
@@ -169,12 +165,7 @@ export function applyReplyToVerdict(
  * the detector may drop a verdict without a report, since those addresses may still be unresponsive. The main thread
  * then still acts on it, and needs a report if the target replies.
  */
-export function endsReportedVerdict(
-  { reported }: Target,
-  probeKind: "vip" | "node",
-  address: string,
-  now: number,
-): boolean {
+export function endsReportedVerdict({ reported }: Target, probeKind: ProbeKind, address: string, now: number): boolean {
   if (reported === undefined || now >= reported.untilMs) return false;
   if (reported.kind === "addresses") return reported.addresses.includes(address);
   return reported.kind === "gone" || probeKind === "vip";

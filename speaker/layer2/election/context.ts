@@ -1,10 +1,6 @@
-/**
- * The mutable working state of one election step, and the helpers that start and stop announcing. The context never
- * leaves the step, whose inputs and outputs are read-only values.
- */
-import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { MoveReason, WithdrawalReason } from "../reasons.ts";
+import { recordedMoveReason } from "../reasons.ts";
 import type { AddressState } from "./state.ts";
 import type { Effect, SpeakerView } from "./types.ts";
 
@@ -24,6 +20,15 @@ export interface ElectionContext {
 export interface LocalInterface {
   readonly interface: string;
   readonly mac: string;
+}
+
+export function createContext(
+  state: AddressState,
+  view: SpeakerView,
+  placement: Placement,
+  now: number,
+): ElectionContext {
+  return { state: { ...state }, view, placement, now, effects: [], wakeAt: Number.POSITIVE_INFINITY };
 }
 
 export function scheduleWake(context: ElectionContext, atMs: number): void {
@@ -87,6 +92,12 @@ export function startAnnouncing(
   state.reportedEpoch = Math.max(state.reportedEpoch, epoch);
 }
 
+/** Repeats the announcements of an address that this node is announcing, to win back clients from another MAC. */
+export function reannounce({ state, effects }: ElectionContext, reason: MoveReason = "taken-back"): void {
+  if (state.announcing === undefined) return;
+  effects.push({ type: "announce", address: state.address, interface: state.announcing.interface, reason });
+}
+
 export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReason): void {
   const { state } = context;
   if (state.announcing === undefined) return;
@@ -100,8 +111,4 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
 /** Whether the worker has confirmed that it sends no more frames for the address. */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
-}
-
-function recordedMoveReason(record: Holder | undefined): MoveReason {
-  return (record?.reason ?? "first-holder") as MoveReason;
 }

@@ -48,9 +48,8 @@ export function probeForForeignHost(context: ElectionContext): void {
     state.foreignHostCheck = undefined;
     return;
   }
-  // A new address waits only briefly, because its endpoints often appear a moment later. Any other address waits
-  // longer: a node announced it until now, so a foreign host is unlikely to have taken it yet.
-  const firstProbeDelayMs = state.record === undefined ? TIMES.leaseRankDelayMs : TIMES.conflictRetryMaxMs;
+  const firstProbeDelayMs =
+    state.record === undefined ? TIMES.newAddressProbeDelayMs : TIMES.withdrawnAddressProbeDelayMs;
   state.foreignHostCheck ??= { id: 0, lastProbedMs: undefined, dueMs: context.now + firstProbeDelayMs };
   if (state.task.kind === "write" || !isDueElseWake(context, state.foreignHostCheck.dueMs)) return;
   state.lastRequestId += 1;

@@ -26,7 +26,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (task.kind !== "probe" || task.id !== result.id) return;
   state.task = { kind: "none" };
   if (!result.sent) {
-    retryAfter(context, TIMES.leaseRankDelayMs);
+    retryAfter(context, TIMES.unsentProbeRetryMs);
     return;
   }
   const peerMacs = result.replies.filter(

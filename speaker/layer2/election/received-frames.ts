@@ -7,18 +7,16 @@
 import { backoffMs } from "../../../lib/rate/backoff.ts";
 import { compareCandidates } from "../candidates/order.ts";
 import { FRAMES_PER_SECOND } from "../outgoing/announcer.ts";
-import type { MoveReason } from "../reasons.ts";
+import { recordedMoveReason } from "../reasons.ts";
+import type { ClaimKind } from "../responder/responder.ts";
 import { TIMES } from "../times.ts";
 import { requestRead } from "./api-calls.ts";
-import { type ElectionContext, isDueElseWake, stopAnnouncing } from "./context.ts";
+import { type ElectionContext, isDueElseWake, reannounce, stopAnnouncing } from "./context.ts";
 import { onForeignHostSeen } from "./foreign-host-check.ts";
 import { handleFrameFromLeavingNode, isTakenOverDuringShutdown } from "./hand-over.ts";
 import type { Announcing } from "./state.ts";
-import type { Input } from "./types.ts";
 
-type FrameInput = Extract<Input, { type: "heard" }>;
-
-export function onFrameReceived(context: ElectionContext, mac: string, frameKind: FrameInput["how"]): void {
+export function onFrameReceived(context: ElectionContext, mac: string, frameKind: ClaimKind): void {
   const { state, view } = context;
   const senderNode = view.macOwners.get(mac);
   if (senderNode === view.node) return;
@@ -141,12 +139,7 @@ export function reannounceAfterTakeOverRace(context: ElectionContext): void {
   )
     return;
   state.unrecorded = { ...unrecorded, contested: false };
-  context.effects.push({
-    type: "announce",
-    address: state.address,
-    interface: announcing.interface,
-    reason: unrecorded.reason,
-  });
+  reannounce(context, unrecorded.reason);
 }
 
 /**
@@ -169,13 +162,7 @@ function onPeerProbe(context: ElectionContext): void {
   requestRead(context, "peer-probed");
   // The peer will get a reply and leave the address to this node. Without the API server, this node cannot know whether
   // another node held the address meanwhile and clients still use that node's MAC, so it announces again.
-  if (context.view.hasApi) return;
-  context.effects.push({
-    type: "announce",
-    address: state.address,
-    interface: state.announcing.interface,
-    reason: "taken-back",
-  });
+  if (!context.view.hasApi) reannounce(context);
 }
 
 /**
@@ -183,14 +170,7 @@ function onPeerProbe(context: ElectionContext): void {
  * still be announcing addresses that it has lost. Announce at once so that it learns who holds this one.
  */
 export function onPeerReturned(context: ElectionContext): void {
-  const { state } = context;
-  if (state.announcing === undefined || state.handOver !== undefined) return;
-  context.effects.push({
-    type: "announce",
-    address: state.address,
-    interface: state.announcing.interface,
-    reason: "taken-back",
-  });
+  if (context.state.handOver === undefined) reannounce(context);
 }
 
 /**
@@ -237,7 +217,7 @@ export function sendDefenceIfDue(context: ElectionContext): void {
   state.defencePendingSinceMs = undefined;
   if (state.announcing === undefined) return;
   state.lastDefenceMs = context.now;
-  const reason = (state.record?.reason ?? "first-holder") as MoveReason;
+  const reason = recordedMoveReason(state.record);
   context.effects.push({
     type: "announce",
     address: state.address,

@@ -5,7 +5,7 @@ import { requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { TIMES } from "../times.ts";
 import { backOffApiCalls, requestRead } from "./api-calls.ts";
-import { type ElectionContext, isRecordedHolder, stopAnnouncing } from "./context.ts";
+import { type ElectionContext, isRecordedHolder, reannounce, stopAnnouncing } from "./context.ts";
 import type { AddressState } from "./state.ts";
 import { initialAddressState } from "./state.ts";
 import type { ReadResult, WriteResult } from "./types.ts";
@@ -41,7 +41,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
       state.pendingRead = { ...pendingRead, id: 0, failed: true };
       // A peer probed the address, and this node could not read the record to confirm that it is still the holder.
       // Without the API server, it cannot rule out that clients have learned another node's MAC, so it announces again.
-      if (pendingRead.reason === "peer-probed" && !pendingRead.failed) announceAgain(context);
+      if (pendingRead.reason === "peer-probed" && !pendingRead.failed) reannounceIfHolder(context);
       return;
     case "gone":
       state.pendingRead = undefined;
@@ -59,7 +59,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
       }
       state.pendingRead = undefined;
       applyVirtualIP(context, result.vip, "answer");
-      if (pendingRead.reason === "peer-announced") announceAgain(context);
+      if (pendingRead.reason === "peer-announced") reannounceIfHolder(context);
       return;
     default:
       assertNever(result);
@@ -109,7 +109,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   // If this node began announcing long before the record named it, its announcements are over, and another node may
   // since have attracted the clients unnoticed.
   if (state.unrecorded !== undefined && context.now >= state.unrecorded.sinceMs + TIMES.trustAnnouncementMs)
-    announceAgain(context);
+    reannounceIfHolder(context);
   state.unrecorded = undefined;
   state.preferredCandidates = [];
   state.fault = undefined;
@@ -173,16 +173,8 @@ function onObjectGone(context: ElectionContext): void {
   context.state.deleting = true;
 }
 
-/** Announces again if the record names this node, to take back any clients that have learned a peer's MAC. */
-function announceAgain(context: ElectionContext): void {
-  const { state } = context;
-  if (state.announcing === undefined || !isRecordedHolder(context) || state.record === undefined) return;
-  context.effects.push({
-    type: "announce",
-    address: state.address,
-    interface: state.announcing.interface,
-    reason: "taken-back",
-  });
+function reannounceIfHolder(context: ElectionContext): void {
+  if (isRecordedHolder(context)) reannounce(context);
 }
 
 function epochOf(vip: VirtualIP): number {

@@ -18,7 +18,7 @@ import type { Placement } from "../candidates/placement.ts";
 import { requestRead } from "./api-calls.ts";
 import { updateConditions } from "./conditions.ts";
 import type { ElectionContext } from "./context.ts";
-import { stopAnnouncing } from "./context.ts";
+import { createContext, stopAnnouncing } from "./context.ts";
 import { decide } from "./decide.ts";
 import { lacksAllEndpoints } from "./foreign-host-check.ts";
 import { onProbeResult } from "./probe.ts";
@@ -42,14 +42,7 @@ export function stepElection(
   placement: Placement,
   now: number,
 ): ElectionStep {
-  const context: ElectionContext = {
-    state: { ...state },
-    view,
-    placement,
-    now,
-    effects: [],
-    wakeAt: Number.POSITIVE_INFINITY,
-  };
+  const context = createContext(state, view, placement, now);
   applyInput(context, input);
   decide(context);
   updateConditions(context);
@@ -72,14 +65,7 @@ export function applyFramesFirst(
   now: number,
 ): AddressState {
   if (state.announcing !== undefined || inputs.length < 2) return state;
-  const context: ElectionContext = {
-    state: { ...state },
-    view,
-    placement,
-    now,
-    effects: [],
-    wakeAt: Number.POSITIVE_INFINITY,
-  };
+  const context = createContext(state, view, placement, now);
   for (const input of inputs) if (input.type === "heard") onFrameReceived(context, input.mac, input.how);
   return context.state;
 }

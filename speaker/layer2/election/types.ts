@@ -8,6 +8,7 @@ import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { MoveReason, WithdrawalReason } from "../reasons.ts";
+import type { ClaimKind } from "../responder/responder.ts";
 
 export type Input =
   | { readonly type: "watch-event"; readonly vip: VirtualIP }
@@ -18,7 +19,7 @@ export type Input =
   /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
   /** This node received a frame about the address from `mac`. */
-  | { readonly type: "heard"; readonly mac: string; readonly how: "announcement" | "answer" | "probe" | "instead" }
+  | { readonly type: "heard"; readonly mac: string; readonly how: ClaimKind }
   /**
    * While this process was stalled, the host with this MAC announced the address. The worker has therefore stopped
    * replying for the address by itself.

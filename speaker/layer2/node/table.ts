@@ -4,7 +4,7 @@
  */
 import type { Placement } from "../candidates/placement.ts";
 import type { AddressState } from "../election/state.ts";
-import type { MoveReason } from "../reasons.ts";
+import { recordedMoveReason } from "../reasons.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import type { ToWorker } from "../worker/messages.ts";
 
@@ -88,7 +88,7 @@ export function announceHeldAddressesOnce(
   const settled = [...addresses].filter(
     ({ record, handOver, task }) => record?.node === node && handOver === undefined && task.kind !== "write",
   );
-  const held = new Map(settled.map((state) => [state.address, (state.record?.reason ?? "first-holder") as MoveReason]));
+  const held = new Map(settled.map((state) => [state.address, recordedMoveReason(state.record)]));
   return table.flatMap(({ address, interface: name }) => {
     const reason = held.get(address);
     return reason === undefined ? [] : [{ type: "announce", address, interface: name, reason, once: true }];

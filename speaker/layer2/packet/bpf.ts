@@ -166,9 +166,9 @@ function requireForThisHost(interfaceIndex: number): BpfLine[] {
     ...requireField(INTERFACE_INDEX_OFFSET, 4, [interfaceIndex], "interface"),
     { op: "load", bytes: 1, offset: PACKET_TYPE_OFFSET },
     /** Jump over the drop if the packet type is host, broadcast or multicast. */
-    { op: "greater", value: PACKET_MULTICAST, no: "station" },
+    { op: "greater", value: PACKET_MULTICAST, no: "this host" },
     { op: "return", bytes: 0 },
-    { op: "label", name: "station" },
+    { op: "label", name: "this host" },
   ];
 }
 

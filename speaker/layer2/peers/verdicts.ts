@@ -8,13 +8,11 @@
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 import { hasCarrier, type InterfaceInfo } from "../candidates/interfaces.ts";
 import type { Verdict } from "../detector/types.ts";
+import { VERDICT_TTL_MS } from "../detector/types.ts";
 import type { BrokenPath, BrokenPaths } from "./broken-paths.ts";
 import { type ConnectivityState, connectivityToPublish } from "./connectivity.ts";
 import { pathKey } from "./path.ts";
 import { type Peers, peerInstance } from "./peers.ts";
-
-/** The detector repeats a verdict every second while it keeps probing the peer. One that is not repeated expires. */
-export const VERDICT_TTL_MS = 3_000;
 
 /** A verdict on one peer as seen through one interface, and whether this node may act on it. */
 export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs"> {

@@ -12,6 +12,7 @@ import type { ProbeRequest } from "../outgoing/prober.ts";
 import type { MoveReason } from "../reasons.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import type { ClaimKind } from "../responder/responder.ts";
+import type { FenceReason, LostAddress } from "./fence.ts";
 
 export type ToWorker =
   /** The complete set of addresses to announce. The worker confirms the generation with `applied`. */
@@ -121,7 +122,7 @@ export type FromWorker =
   | {
       readonly type: "fenced";
       readonly fence: number;
-      readonly reason: "loop-gap" | "main-silent" | "drops";
+      readonly reason: FenceReason;
       readonly gapMs: number;
     }
   /**
@@ -132,7 +133,7 @@ export type FromWorker =
   | {
       readonly type: "lost";
       readonly loss: number;
-      readonly addresses: readonly { readonly address: string; readonly mac: string }[];
+      readonly addresses: readonly LostAddress[];
     }
   /**
    * Running totals, at most every 10 s. `senders` has the source MAC of the last malformed frame for each drop reason.

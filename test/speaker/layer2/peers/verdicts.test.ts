@@ -4,9 +4,10 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { Verdict } from "../../../../speaker/layer2/detector/types.ts";
+import { VERDICT_TTL_MS } from "../../../../speaker/layer2/detector/types.ts";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerState } from "../../../../speaker/layer2/node/state.ts";
-import { evaluateVerdicts, isolatedInterfaces, VERDICT_TTL_MS } from "../../../../speaker/layer2/peers/verdicts.ts";
+import { evaluateVerdicts, isolatedInterfaces } from "../../../../speaker/layer2/peers/verdicts.ts";
 import { initialPeers, type PeersState, stepPeers } from "../../../../speaker/lease/peer-leases.ts";
 import { speakerLease } from "../../../sim/world/objects.ts";
 
