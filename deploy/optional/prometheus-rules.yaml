@@ -1,5 +1,5 @@
-# Optional alerts for clusters that run the Prometheus Operator. See docs/operations.md for prerequisites and for how to
-# respond to each alert. Without the operator, use the contents of `spec` as a Prometheus rules file.
+# Optional alerts for clusters that run the Prometheus Operator. See docs/operations.md for the prerequisites.
+# Without the operator, use the contents of `spec` as a Prometheus rules file.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -33,7 +33,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: "IPPool {{ $labels.pool }} is nearly full"
-            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending."
+            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending. Extend the pool or delete Services."
             runbook: docs/operations.md#alerts
         - alert: BerthAddressConflict
           expr: berth_speaker_addresses_contested > 0
@@ -41,7 +41,7 @@ spec:
           labels: { severity: critical }
           annotations:
             summary: A host outside the cluster is using a Service's IP address
-            description: "A host outside the cluster also replies for {{ $value }} addresses announced by {{ $labels.instance }}, so some clients reach that host instead. The VirtualIP's Conflict condition shows its MAC address."
+            description: "A host outside the cluster also replies for {{ $value }} addresses announced by {{ $labels.instance }}, so some clients reach that host instead. The VirtualIP's Conflict condition shows its MAC address. Change that host's address."
             runbook: docs/operations.md#alerts
         - alert: BerthAddressQuarantined
           expr: berth_addresses_quarantined > 0
@@ -49,7 +49,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: "A host outside the cluster is using addresses in IPPool {{ $labels.pool }}"
-            description: "{{ $value }} addresses in IPPool {{ $labels.pool }} are quarantined and cannot be assigned, because a host outside the cluster uses them. Run `kubectl describe ipp {{ $labels.pool }}` to list them."
+            description: "{{ $value }} addresses in IPPool {{ $labels.pool }} are quarantined and cannot be assigned, because a host outside the cluster uses them. Run `kubectl describe ipp {{ $labels.pool }}` to list them. Renumber that host, or add the addresses to the pool's `excluded`."
             runbook: docs/operations.md#alerts
     - name: berth-programs
       rules:
@@ -59,7 +59,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: No controller is active
-            description: "Prometheus sees {{ $value }} active controllers, expected 1. Assigned addresses are still announced, but new Services stay pending."
+            description: "Prometheus sees {{ $value }} active controllers, expected 1. Assigned addresses are still announced, but new Services stay pending. Check the controller pods, and that Prometheus reaches their port 7472."
             runbook: docs/operations.md#alerts
         # Each speaker has a Lease, which is deleted with its Node. The active controller counts these Leases.
         - alert: BerthSpeakerMissing
@@ -70,14 +70,14 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: A node has no working speaker
-            description: "{{ $value }} nodes have no working speaker, or Prometheus cannot scrape it. A node without a speaker cannot announce addresses."
+            description: "{{ $value }} nodes have no working speaker, or Prometheus cannot scrape it. A node without a speaker cannot announce addresses. Check the speaker pods, and that Prometheus reaches port 7473 on each node, which another program may be using. If a node should no longer run a speaker, delete its Lease."
             runbook: docs/operations.md#alerts
         - alert: BerthSpeakerFenced
           expr: sum by (instance, reason) (increase(berth_speaker_fences_total[1h])) > 0
           labels: { severity: warning }
           annotations:
             summary: A speaker stalled and fenced itself
-            description: "The speaker on {{ $labels.instance }} stalled ({{ $labels.reason }}) and stopped announcing until it had confirmed which addresses it holds."
+            description: "The speaker on {{ $labels.instance }} stalled ({{ $labels.reason }}) and stopped announcing until it had confirmed which addresses it holds. Look for a paused VM or an overloaded node."
             runbook: docs/operations.md#alerts
         # Both components expect 404 and 409 responses in normal operation.
         - alert: BerthApiCallsFailing
@@ -88,7 +88,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: API server requests are failing
-            description: "{{ $value | humanizePercentage }} of API server requests from {{ $labels.instance }} are failing. Addresses are still announced and failover still works, but new Services may stay pending."
+            description: "{{ $value | humanizePercentage }} of API server requests from {{ $labels.instance }} are failing. Addresses are still announced and failover still works, but new Services may stay pending. Check the API server, and the pod's log for the error."
             runbook: docs/operations.md#alerts
     - name: berth-network
       rules:
@@ -98,14 +98,14 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: Addresses failed over to another node
-            description: "Addresses moved because of a node or network fault ({{ $labels.reason }}). Run `kubectl get virtualips` to see which nodes announce them now."
+            description: "Addresses moved because of a node or network fault ({{ $labels.reason }}). Run `kubectl get virtualips` to see which nodes announce them now. Fix the failed node. Addresses do not move back automatically."
             runbook: docs/operations.md#alerts
         - alert: BerthFailoverSlow
           expr: histogram_quantile(0.9, sum by (le) (increase(berth_speaker_failover_seconds_bucket[1h]))) > 2.5
           labels: { severity: warning }
           annotations:
             summary: Failover is slow
-            description: "The slowest 10% of address failovers in the last hour took {{ $value | humanizeDuration }} or longer."
+            description: "The slowest 10% of address failovers in the last hour took {{ $value | humanizeDuration }} or longer. Look for overloaded nodes, and check the failover limits in docs/limits.md."
             runbook: docs/operations.md#alerts
         - alert: BerthPathBroken
           expr: berth_speaker_broken_paths > 0
@@ -113,7 +113,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: Two nodes cannot reach each other
-            description: "{{ $labels.instance }} and {{ $value }} other nodes cannot reach each other, although the remaining nodes reach both sides. Both sides may announce the same address."
+            description: "{{ $labels.instance }} and {{ $value }} other nodes cannot reach each other, although the remaining nodes reach both sides. Both sides may announce the same address. Fix the path to the node named in the speaker's log."
             runbook: docs/operations.md#alerts
         - alert: BerthInterfaceIsolated
           expr: berth_speaker_isolated_interfaces > 0
@@ -121,7 +121,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: A node's interface is isolated
-            description: "{{ $labels.instance }} receives nothing from other hosts on {{ $value }} interfaces. It will not take over addresses on them."
+            description: "{{ $labels.instance }} receives nothing from other hosts on {{ $value }} interfaces. It will not take over addresses on them. Check the cable, the switch port and its VLAN."
             runbook: docs/operations.md#alerts
         - alert: BerthUplinkLost
           expr: berth_speaker_uplink_lost_interfaces > 0
@@ -129,14 +129,14 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: A node's default gateway is unresponsive
-            description: "The default gateway does not reply to {{ $labels.instance }} on {{ $value }} interfaces. The node's addresses move to nodes whose gateway replies."
+            description: "The default gateway does not reply to {{ $labels.instance }} on {{ $value }} interfaces. The node's addresses move to nodes whose gateway replies. Check the gateway and its links."
             runbook: docs/operations.md#alerts
         - alert: BerthFramesDropped
           expr: increase(berth_speaker_frames_total{what="receive-dropped"}[1h]) > 0
           labels: { severity: warning }
           annotations:
             summary: A speaker is receiving frames faster than it can read them
-            description: "{{ $labels.instance }} dropped ARP or NDP frames in the last hour. Some requests for its addresses may not have received a reply."
+            description: "{{ $labels.instance }} dropped ARP or NDP frames in the last hour. Some requests for its addresses may not have received a reply. Look for an ARP or NDP flood, for example from a loop."
             runbook: docs/operations.md#alerts
     - name: berth-bgp
       rules:
@@ -146,7 +146,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: No node announces a Service's IP address by BGP
-            description: "No node announces a route for {{ $value }} addresses, because no session is established or the Service has no ready pod. Run `kubectl berth status` to list them."
+            description: "No node announces a route for {{ $value }} addresses, because no session is established or the Service has no ready pod. Run `kubectl berth status` to list them. `kubectl berth explain` gives the cause."
             runbook: docs/operations.md#alerts
         # The controller also counts the sessions that a node cannot attempt, for which the speaker has no series.
         - alert: BerthBGPSessionDown
@@ -162,7 +162,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: "A BGP session to BGPPeer {{ $labels.peer }} keeps failing"
-            description: "The session from {{ $labels.instance }} to {{ $labels.address }} failed repeatedly in the last hour. Each failure can reset open connections. The speaker's log has the reasons."
+            description: "The session from {{ $labels.instance }} to {{ $labels.address }} failed repeatedly in the last hour. Each failure can reset open connections. The speaker's log has the reasons. Look for packet loss or overload."
             runbook: docs/operations.md#alerts
         - alert: BerthBFDSessionDown
           expr: berth_speaker_bfd_session_up == 0 and berth_speaker_bgp_session_up == 1
@@ -170,5 +170,5 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: "BFD to BGPPeer {{ $labels.peer }} is down"
-            description: "BGP from {{ $labels.instance }} to {{ $labels.address }} is established, but BFD is down. The router would detect a failure of this node only after the hold time."
+            description: "BGP from {{ $labels.instance }} to {{ $labels.address }} is established, but BFD is down. The router would detect a failure of this node only after the hold time. Enable BFD on the router, and allow its UDP packets."
             runbook: docs/operations.md#alerts
