@@ -1,5 +1,5 @@
-# Preserves the client's source IP, for access lists or logs. The IP is announced by a node with a ready pod and moves with the
-# pods. With the default policy, Cluster, any node can announce it and the pods see that node's address instead.
+# Preserves the client's address, for access lists or logs. The holder must then run a ready pod. With the default
+# policy, Cluster, any node can be the holder, and the pods see that node's address instead.
 # `kubectl logs deployment/mail` shows the source of each request.
 apiVersion: apps/v1
 kind: Deployment

@@ -1,5 +1,5 @@
-# The Gateway API version of ingress.yaml, on the same IP. The listener ports are those of Traefik's pods, which its Service
-# exposes as 80 and 443. With another controller, use 80 and 443 here.
+# The Gateway API version of ingress.yaml, on the same address. The listener ports are those of Traefik's pods, which
+# its Service exposes as 80 and 443. With another controller, use 80 and 443 here.
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata:

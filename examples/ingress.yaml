@@ -1,6 +1,6 @@
-# Several sites behind one IP. The ingress controller, here Traefik, has the only LoadBalancer Service and routes each path to a
-# ClusterIP Service from shop.yaml. docs/examples.md shows how to install Traefik.
-# Use your own host name and point it at the IP that `kubectl get ingress shop` shows. Create the certificate's Secret with:
+# Several sites behind one address. The ingress controller, here Traefik, has the only LoadBalancer Service and routes
+# each path to a ClusterIP Service from shop.yaml. docs/examples.md shows how to install Traefik. Use your own host name
+# and point it at the address that `kubectl get ingress shop` shows. Create the certificate's Secret with:
 #   kubectl create secret tls shop-tls --cert=FILE --key=FILE
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -1,5 +1,6 @@
-# No load balancer IP: port 30080 on every node forwards to the pods of first-service.yaml. Omit nodePort to get a free port
-# between 30000 and 32767. This is enough if clients can use a node's address and tolerate that node being down.
+# No load balancer address: port 30080 on every node forwards to the pods of first-service.yaml. Omit nodePort to get a
+# free port between 30000 and 32767. This is enough if clients can use a node's address and tolerate that node being
+# down.
 apiVersion: v1
 kind: Service
 metadata:

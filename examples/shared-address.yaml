@@ -1,5 +1,6 @@
-# Two Services on one IP: port 80 goes to the shop and port 8080 to its admin pages. The key can be any string. Services with
-# the same key share an IP as long as no two use the same port and protocol. Apply shop.yaml first, for the pods.
+# Two Services on one address: port 80 goes to the shop and port 8080 to its admin pages. The key can be any string.
+# Services with the same key share an address as long as no two use the same port and protocol. Apply shop.yaml first,
+# for the pods.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,6 @@
-# A DNS or game server with UDP and TCP on the same port. It requests a fixed IP, because clients or routers are configured with it.
-# Choose an IP from your pool. The pod is a placeholder that replies with its name: `echo | nc -u -w 1 192.168.1.210 53`.
+# A DNS or game server with UDP and TCP on the same port. It requests a fixed address, because clients or routers are
+# configured with it. Choose an address from your pool. The pod is a placeholder that replies with its name:
+# `echo | nc -u -w 1 192.168.1.210 53`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -32,9 +32,8 @@ imagePullSecrets: []
 # Set to berth.dev/l2 to handle only Services of that class. If "", Services without a class are also handled.
 loadBalancerClass: ""
 
-# The controller allocates addresses to Services.
 controller:
-  # With 0, assigned addresses are still announced, but no Service gets a new one.
+  # Set to 1 to save memory. With 0, assigned addresses are still announced, but no Service gets a new one.
   replicas: 2
   # One of debug, info, warn, error or silent.
   logLevel: info
@@ -46,7 +45,7 @@ controller:
   # When a node dies, mark its pods behind Berth's Services not ready, so that they stop getting traffic at once. Lets
   # the controller read all pods and change their Ready condition.
   markPodsNotReady: false
-  # Additional environment variables: [{ name: …, value: … }]
+  # Additional environment variables, such as those for the flags in docs/reference.md: [{ name: …, value: … }]
   extraEnv: []
   resources: {}
   nodeSelector: {}
@@ -63,7 +62,6 @@ controller:
   podDisruptionBudget:
     enabled: false
 
-# The speaker runs on every node and announces addresses by ARP and NDP, or by BGP.
 speaker:
   logLevel: info
   # If a node's default gateway stops replying, hand its addresses over to a node whose gateway replies.
@@ -89,8 +87,13 @@ speaker:
   maxSurge: 1
   extraEnv: []
   resources: {}
+  # The nodes that run a speaker. Defaults to all Linux nodes.
   nodeSelector: {}
   # Replaces the default, which tolerates all taints. In MetalLB's chart, this key adds to the defaults instead.
+  # To let `helm --wait` succeed while a node is off, leave out node.kubernetes.io/unreachable, and add your own taints:
+  #   tolerations:
+  #     - { key: node-role.kubernetes.io/control-plane, operator: Exists }
+  #     - { key: node.kubernetes.io/not-ready, operator: Exists }
   tolerations: []
   affinity: {}
   priorityClassName: ""

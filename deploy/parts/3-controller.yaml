@@ -1,5 +1,4 @@
-# The controller allocates addresses. It runs two replicas, with leader election through a Lease. Assigned addresses are
-# still announced while no replica is running.
+# Two replicas elect a leader through a Lease. Assigned addresses are still announced while no replica is running.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -47,8 +46,7 @@ spec:
         - name: controller
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time
-          # (docs/operations.md).
+          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time.
           command:
             - /usr/local/bin/node
             - --optimize-for-size

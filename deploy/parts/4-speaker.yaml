@@ -1,5 +1,5 @@
-# The speaker announces addresses by ARP and NDP. It runs on every node that clients might reach, including control
-# plane nodes. Each IPPool's spec.l2.nodeSelector controls which nodes may announce its addresses.
+# The speakers tolerate every taint, because clients might reach any node, including control plane nodes. Each IPPool's
+# spec.l2.nodeSelector controls which nodes may announce its addresses.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -55,6 +55,7 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            # Names the Unix socket where the startupProbe reads the result of the startup checks. Keep both.
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError

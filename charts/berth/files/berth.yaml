@@ -1673,8 +1673,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: berth-speaker 
 subjects:
   - { kind: ServiceAccount, name: berth-speaker, namespace: berth-system }
 ---
-# The controller allocates addresses. It runs two replicas, with leader election through a Lease. Assigned addresses are
-# still announced while no replica is running.
+# Two replicas elect a leader through a Lease. Assigned addresses are still announced while no replica is running.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -1722,8 +1721,7 @@ spec:
         - name: controller
           image: localhost/berth:dev
           imagePullPolicy: IfNotPresent
-          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time
-          # (docs/operations.md).
+          # V8 sizes its heap from the node's memory. These flags limit it, at a cost of 10-20% more CPU time.
           command:
             - /usr/local/bin/node
             - --optimize-for-size
@@ -1766,8 +1764,8 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
 ---
-# The speaker announces addresses by ARP and NDP. It runs on every node that clients might reach, including control
-# plane nodes. Each IPPool's spec.l2.nodeSelector controls which nodes may announce its addresses.
+# The speakers tolerate every taint, because clients might reach any node, including control plane nodes. Each IPPool's
+# spec.l2.nodeSelector controls which nodes may announce its addresses.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -1823,6 +1821,7 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            # Names the Unix socket where the startupProbe reads the result of the startup checks. Keep both.
             - { name: BERTH_STARTUP_SOCKET, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           # Lets `kubectl berth doctor` show why the container exited.
           terminationMessagePolicy: FallbackToLogsOnError
