@@ -93,6 +93,8 @@ test("every example file is tested", () => {
   const tests = ["examples", "ingress", "bgp"].map((name) =>
     readFileSync(`${import.meta.dirname}/${name}.e2e.ts`, "utf8"),
   );
-  const files = readdirSync(examplesDir).map((file) => file.replace(".yaml", ""));
+  const files = readdirSync(examplesDir)
+    .filter((file) => file.endsWith(".yaml"))
+    .map((file) => file.replace(".yaml", ""));
   expect(files.filter((name) => !tests.some((source) => source.includes(`example("${name}")`)))).toEqual([]);
 });

@@ -19,11 +19,9 @@ const FAMILIES = [
   { family: 6, subnet: "fd98::/64", address: "fd98::200", remoteSubnet: "fd20::/64", remote: "fd20::5" },
 ] as const;
 
-/** The policy routing commands of the manual, with the lab's addresses. */
+/** The policy routing script from examples/, with the lab's addresses. */
 function policyRoutingScript({ family, subnet, address }: (typeof FAMILIES)[number], router: string): string {
-  const manual = readFileSync(`${sourceDir}../../docs/announcing.md`, "utf8");
-  const [, script = "false"] = /## Return routes.*?```sh\n(.*?)```/s.exec(manual) ?? [];
-  return script
+  return readFileSync(`${sourceDir}../../examples/scripts/return-routes.sh`, "utf8")
     .replace("ip daddr 10.20.0.200-10.20.0.220", `${family === 4 ? "ip" : "ip6"} daddr ${address}`)
     .replace("10.20.0.0/24", subnet)
     .replace("10.20.0.1", router)

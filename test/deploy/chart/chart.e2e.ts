@@ -342,11 +342,10 @@ describe("the chart", () => {
     });
   });
 
-  test("the Flux, k3s and Argo CD examples in the manual have values that the chart accepts", async () => {
-    const page = readFileSync(join(chartPath, "../../docs/install.md"), "utf8");
-    const blocks = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text = ""]) => load(text) as Json);
-    const specOf = (kind: string) => fields(blocks.map(fields).find((block) => block["kind"] === kind)?.["spec"]);
-    const [flux, k3s, argo] = [specOf("HelmRelease"), specOf("HelmChart"), specOf("Application")];
+  test("the Flux, k3s and Argo CD examples have values that the chart accepts", async () => {
+    const specOf = (name: string) =>
+      fields(fields(load(readFileSync(join(chartPath, `../../examples/gitops/${name}.yaml`), "utf8")) as Json)["spec"]);
+    const [flux, k3s, argo] = [specOf("flux"), specOf("k3s"), specOf("argocd")];
     const k3sValues = load(String(k3s["valuesContent"])) as Json;
     for (const values of [flux["values"], k3sValues, fields(fields(argo["source"])["helm"])["valuesObject"]])
       expect(objectsOf((await templateWith(helm, fields(values))).stdout)).toHaveProperty(["Job berth-pools"]);
