@@ -29,7 +29,8 @@ test("every alert has a description and a link to documentation that lists it", 
     expect(["critical", "warning"]).toContain(labels["severity"]);
   }
   const rows = rowsOf(readPage("operations.md"), 2).filter(({ section }) => section === "Alerts");
-  expect(rows.map(({ cells }) => cells[0])).toEqual(alerts.map(({ alert }) => `\`${alert}\``));
+  const listed = rows.flatMap(({ cells: [names = ""] }) => names.split(", "));
+  expect(listed.sort()).toEqual(alerts.map(({ alert }) => `\`${alert}\``).sort());
 });
 
 test("the alert about moves uses only existing reasons", () => {

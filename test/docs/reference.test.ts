@@ -1,4 +1,4 @@
-/** docs/reference.md is what the programs have. */
+/** Checks that docs/reference.md matches the programs. */
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "@jest/globals";
@@ -21,4 +21,14 @@ test.each([
   const names = [...new Set([...code.matchAll(pattern)].map(([, name = ""]) => name))];
   expect(names.length).toBeGreaterThan(10);
   expect(names.filter((name) => !new RegExp(`\`${name}[\`{]`).test(page))).toEqual([]);
+});
+
+test("every annotation that it lists exists", () => {
+  const names = [...page.matchAll(/^\| `(berth\.dev\/[\w-]+)`/gm)].map(([, name = ""]) => name);
+  expect(names.length).toBeGreaterThan(5);
+  expect(names.filter((name) => !code.includes(`"${name}"`))).toEqual([]);
+});
+
+test.each(["bgp.routes[].communities", "bfd.intervalMs", "l2.nodeSelector"])("it has the nested field %s", (field) => {
+  expect(page).toContain(`| \`${field}\` |`);
 });

@@ -13,7 +13,7 @@ export function readPage(name: string): string {
   return readFileSync(new URL(`docs/${name}`, ROOT), "utf8");
 }
 
-/** The rows of the tables with so many columns, without their heads: a head is the row above the dashes. */
+/** Returns the rows, without the header row, of the tables that have this number of columns. */
 export function rowsOf(page: string, columns: number): readonly Row[] {
   let section = "";
   const lines = page.split("\n");

@@ -1,4 +1,4 @@
-/** Checks that docs/troubleshooting.md, or docs/bgp.md for BGP, explains every reason of a condition, an event or a move. */
+/** Checks that docs/troubleshooting.md explains every reason of a condition, an event or a move. */
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "@jest/globals";
@@ -8,7 +8,6 @@ import { readPage } from "./tables.ts";
 const COMMENT_LINES = /^ *(\/\/|\/?\*).*$/gm;
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const page = readPage("troubleshooting.md");
-const bgpPage = readPage("bgp.md");
 // The status page and the chart's hook have capitalised words that are not reasons.
 const paths = globSync("{controller,speaker}/**/*.ts", {
   cwd: root,
@@ -52,5 +51,5 @@ test.each([...reasons, ...MOVE_REASONS])("%s", (reason) => {
 });
 
 test.each(bgpReasons)("BGP: %s", (reason) => {
-  expect(bgpPage).toContain(`\`${reason}\``);
+  expect(page).toContain(`\`${reason}\``);
 });

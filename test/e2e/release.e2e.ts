@@ -1,4 +1,4 @@
-/** Installs the output of `make release` with the commands from docs/install.md, with and without a registry. */
+/** Installs the output of `make release` with the commands from CONTRIBUTING.md, with and without a registry. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,12 +20,12 @@ import { manualPool, service } from "./manifests.ts";
 const ns = "release";
 const annotations = { "berth.dev/pool": ns };
 const VERSION = "1.2.3";
-/** The image name used in docs/install.md. */
+/** The image name used in CONTRIBUTING.md. */
 const EXAMPLE = "registry.example.com/berth";
 
 describe("a release", () => {
   const dist = mkdtempSync(join(tmpdir(), "berth-dist-"));
-  const page = readFileSync(join(root, "docs/install.md"), "utf8");
+  const page = readFileSync(join(root, "CONTRIBUTING.md"), "utf8");
   const { lab, berth, tenant, onCleanUp } = useTenantWithoutBerth(ns);
   let registry: Registry;
   let image: string;

@@ -1,4 +1,4 @@
-/** Tests the uplink check (docs/announcing.md) with real ICMP echoes. */
+/** Tests the uplink check (docs/networks.md) with real ICMP echoes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { berthNamespace, target } from "./berth.ts";

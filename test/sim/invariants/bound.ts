@@ -1,12 +1,12 @@
 /**
- * Types shared by the overlap bounds and the recovery bounds: a time guaranteed in docs/election.md, and the situation
+ * Types shared by the overlap bounds and the recovery bounds: a time guaranteed in docs/architecture.md, and the situation
  * in which it applies.
  */
 
 export interface Bound {
   readonly name: string;
   readonly ms: number;
-  /** The text in docs/election.md that states the bound. */
+  /** The text in docs/architecture.md that states the bound. */
   readonly docsQuote: string;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Checks that the bounds used by the invariants are exactly those under Guarantees in docs/election.md, and that a run
+ * Checks that the bounds used by the invariants are exactly those under Guarantees in docs/architecture.md, and that a run
  * which exceeds a bound is reported.
  */
 import { describe, expect, test } from "@jest/globals";
@@ -11,7 +11,7 @@ import { OVERLAP_BOUNDS, type OverlapConditions, overlapBoundFor } from "./overl
 import { RECOVERY_BOUNDS, recoveryBoundFor } from "./recovery-bounds.ts";
 
 /** The section of the page that must state every bound. */
-const guarantees = readPage("election.md")
+const guarantees = readPage("architecture.md")
   .split(/^## /m)
   .find((section) => section.startsWith("Guarantees\n"))
   ?.replace(/\s+/g, " ");
@@ -27,7 +27,7 @@ const HEALTHY: OverlapConditions = {
 const BROKEN: OverlapConditions = { ...HEALTHY, isBroken: true };
 
 test.each([...OVERLAP_BOUNDS, ...RECOVERY_BOUNDS])(
-  "$name: election.md states the bound and its time",
+  "$name: architecture.md states the bound and its time",
   ({ docsQuote, ms }) => {
     expect(guarantees).toContain(docsQuote);
     // Two bounds have no number: "never", and the one that equals the watch lag.

@@ -161,7 +161,7 @@ export class Invariants {
 
   /**
    * On a one-way path both nodes may announce, and a node cannot correct announcements that it does not receive
-   * (docs/announcing.md).
+   * (docs/limits.md).
    */
   #isExcused(): boolean {
     return this.#now() - this.#oneWayAtMs < ONE_WAY_MS;

@@ -1,6 +1,6 @@
 /**
  * How long two connected nodes may announce the same address at once, depending on what has happened. The quotes and
- * times come from the tables in docs/election.md (bounds.test.ts checks that), never from measurements.
+ * times come from the tables in docs/architecture.md (bounds.test.ts checks that), never from measurements.
  */
 import type { Bound } from "./bound.ts";
 

@@ -1,6 +1,6 @@
 /**
  * How soon after all faults are cleared an address that has a candidate must be announced again. The bound depends on
- * the state of the recorded holder, and is quoted from docs/election.md.
+ * the state of the recorded holder, and is quoted from docs/architecture.md.
  */
 import { type Bound, type BoundCase, findCase, TRUST_ANNOUNCEMENT_MS } from "./bound.ts";
 

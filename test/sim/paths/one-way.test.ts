@@ -15,7 +15,7 @@ import { nodeObject, serviceAddress } from "../world/objects.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** The failover time in a healthy cluster (election.md guarantees half a second). */
+/** The failover time in a healthy cluster (architecture.md guarantees half a second). */
 const FAILOVER_MS = 500;
 const SEEDS = IS_FULL ? [1, 2, 3] : [1];
 

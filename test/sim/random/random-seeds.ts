@@ -19,7 +19,7 @@ export interface RandomFaultCase {
  * A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
  * Two combinations of at least three overlapping faults still break an invariant. They are accepted limits
- * (docs/election.md), and a new seed may draw them:
+ * (docs/limits.md), and a new seed may draw them:
  * - A node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It
  *   resumes with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
  * - Of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a

@@ -4,7 +4,7 @@ import { nodeObject } from "../world/objects.ts";
 
 const STALL_MAX_MS = 400;
 const RUN_MAX_MS = 500;
-/** The longest outage that docs/election.md allows in `stalledFailoverMs`. */
+/** The longest outage that docs/architecture.md allows in `stalledFailoverMs`. */
 export const STALLED_FAILOVER_MAX_MS = 5_000;
 
 /** Stalls the node's speakers until the returned function is called or the cluster is healed. */
