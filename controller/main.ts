@@ -13,9 +13,9 @@ import { createLogger, type ProgramLogger } from "../lib/runtime/log.ts";
 import { systemRandom } from "../lib/runtime/random.ts";
 import { onShutdown } from "../lib/runtime/shutdown.ts";
 import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
+import { App } from "./app.ts";
 import { type ControllerFlags, readControllerFlags } from "./flags.ts";
-import { App } from "./io/app.ts";
-import { controllerPreflight } from "./io/preflight.ts";
+import { controllerPreflight } from "./preflight.ts";
 
 const flags = readControllerFlags(process.argv);
 const log = createLogger({ name: "berth-controller", level: flags.logLevel });
@@ -44,7 +44,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     concurrency,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
     // The web UI's code is loaded only if it is enabled.
-    startPage: options.ui ? (await import("./io/page.ts")).startPage : undefined,
+    startPage: options.ui ? (await import("./web-ui/server.ts")).startPage : undefined,
   });
   const health = {
     port: options.healthPort,

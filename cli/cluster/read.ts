@@ -4,13 +4,12 @@
  * are the Leases of Berth's per-node pods.
  */
 
-import { buildPlanContext } from "../../controller/io/cluster-state.ts";
-import type { Cache } from "../../controller/io/watches.ts";
-import { ignoreNotFound } from "../../controller/io/writes.ts";
+import { buildPlanContext } from "../../controller/cluster/cluster-state.ts";
 import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
 import type { LeaseView } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
+import { ignoreNotFound, isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
+import type { Cache } from "../../lib/kube/informer.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";
 import { type BGPPeer, parseBGPPeer } from "../../lib/model/bgp/peer.ts";
 import { asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";

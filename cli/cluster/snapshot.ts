@@ -3,8 +3,8 @@
  * the speakers (Berth's per-node pods) derive from them.
  */
 
-import { vipsOfService } from "../../controller/allocation/allocations.ts";
-import { isManagedByBerth } from "../../controller/plan/plan.ts";
+import { vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
+import { isManagedByBerth } from "../../controller/ipam/assignment/plan.ts";
 import { type ClusterView, hasSpeakerLeaseExpired } from "../../controller/view/view.ts";
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import { FIELD_MANAGER } from "../../lib/model/meta.ts";

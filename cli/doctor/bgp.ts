@@ -1,6 +1,6 @@
 /** The checks of `kubectl berth doctor` for BGP pools and BGPPeers. */
 
-import { findPoolSpace } from "../../controller/allocation/allocator.ts";
+import { findPoolSpace } from "../../controller/ipam/allocation/allocator.ts";
 import { describeSessions, listBgpReports, listSessions } from "../../controller/view/bgp.ts";
 import type { AddressRow } from "../../controller/view/status.ts";
 import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";

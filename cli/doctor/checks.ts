@@ -4,8 +4,12 @@
  * Service addresses.
  */
 
-import { runs } from "../../controller/pools/interval-set.ts";
-import { DISABLE_SERVICELB_HINT, otherWriterMessage, otherWriterRemedy } from "../../controller/rules/other-writers.ts";
+import { runs } from "../../controller/ipam/pools/interval-set.ts";
+import {
+  DISABLE_SERVICELB_HINT,
+  otherWriterMessage,
+  otherWriterRemedy,
+} from "../../controller/ipam/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
 import { mergeProblems } from "../../controller/view/problems.ts";

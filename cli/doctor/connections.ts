@@ -6,7 +6,7 @@
  * A completed handshake does not show who replied. A control connection to an unused port would not either, because many
  * transparent proxies intercept only ports 80 and 443.
  */
-import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
+import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { parseIp } from "../../lib/address/ip.ts";

@@ -3,8 +3,8 @@
  * `items` read a JSON value as an object or a list, which is empty if the value has another type.
  */
 import { load } from "js-yaml";
-import { ignoreNotFound } from "../../controller/io/writes.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
+import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath, objectKey } from "../../lib/kube/path.ts";
 import { asBoolean, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";

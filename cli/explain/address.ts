@@ -6,10 +6,10 @@
  * (`wayOut`). The state "open" means a warning or information.
  */
 
-import { type Owner, ownerOf } from "../../controller/allocation/allocations.ts";
-import { poolOf } from "../../controller/allocation/allocator.ts";
-import { findReservedAddress } from "../../controller/pools/pools.ts";
-import { IPS_ANNOTATION } from "../../controller/rules/requests.ts";
+import { type Owner, ownerOf } from "../../controller/ipam/allocation/allocations.ts";
+import { poolOf } from "../../controller/ipam/allocation/allocator.ts";
+import { findReservedAddress } from "../../controller/ipam/pools/pools.ts";
+import { IPS_ANNOTATION } from "../../controller/ipam/rules/requests.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";

@@ -1,9 +1,15 @@
 /** Explains which pools could allocate an address to a Service, and why the others cannot. */
-import { findPoolSpace } from "../../controller/allocation/allocator.ts";
-import { describeInvalidPool, type PlanContext } from "../../controller/plan/problems.ts";
-import { size } from "../../controller/pools/interval-set.ts";
-import { quotaProblem, ruleProblem } from "../../controller/rules/pool-rules.ts";
-import { annotationName, familiesOf, POOL_ANNOTATIONS, requestedPoolsOf } from "../../controller/rules/requests.ts";
+import { findPoolSpace } from "../../controller/ipam/allocation/allocator.ts";
+import type { PlanContext } from "../../controller/ipam/assignment/context.ts";
+import { describeInvalidPool } from "../../controller/ipam/assignment/problems.ts";
+import { size } from "../../controller/ipam/pools/interval-set.ts";
+import { quotaProblem, ruleProblem } from "../../controller/ipam/rules/pool-rules.ts";
+import {
+  annotationName,
+  familiesOf,
+  POOL_ANNOTATIONS,
+  requestedPoolsOf,
+} from "../../controller/ipam/rules/requests.ts";
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { editDistance, joinWithLimit } from "../../lib/model/text.ts";

@@ -1,8 +1,8 @@
 /** Reads what `kubectl berth explain` needs, or as much of it as the user may read. */
-import { ignoreNotFound } from "../../controller/io/writes.ts";
+
 import { formatIp, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isForbidden } from "../../lib/kube/errors.ts";
+import { ignoreNotFound, isForbidden } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";

@@ -7,14 +7,14 @@
  * `context` has the pools and allocated addresses in the form that the controller's code uses.
  */
 
-import { vipsOfService } from "../../controller/allocation/allocations.ts";
-import { withoutPriorNote } from "../../controller/allocation/prior-status.ts";
-import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
-import { addressWarning } from "../../controller/plan/address-warnings.ts";
-import { planService } from "../../controller/plan/plan.ts";
-import { findSplitKeys } from "../../controller/plan/split-keys.ts";
-import { otherWriterMessage } from "../../controller/rules/other-writers.ts";
-import { describeUnknownAnnotations } from "../../controller/rules/unknown-annotations.ts";
+import { vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
+import { withoutPriorNote } from "../../controller/ipam/allocation/prior-status.ts";
+import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
+import { addressWarning } from "../../controller/ipam/assignment/address-warnings.ts";
+import { planService } from "../../controller/ipam/assignment/plan.ts";
+import { findSplitKeys } from "../../controller/ipam/assignment/split-keys.ts";
+import { otherWriterMessage } from "../../controller/ipam/rules/other-writers.ts";
+import { describeUnknownAnnotations } from "../../controller/ipam/rules/unknown-annotations.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { hasActiveController, noControllerMessage } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";

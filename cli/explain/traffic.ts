@@ -2,7 +2,7 @@
  * The checks of `explain` for what happens once a connection has reached a node: source ranges, the port mapping and
  * endpoints. They need only objects in the Service's own namespace.
  */
-import { familiesOf } from "../../controller/rules/requests.ts";
+import { familiesOf } from "../../controller/ipam/rules/requests.ts";
 import { type DeadEndpointsRow, describeDeadNodes } from "../../controller/view/dead-nodes.ts";
 import { type ServicePort, serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";

@@ -5,8 +5,8 @@
  * Messages for the user are collected in a `Report`. `addNote` takes the note's subject ("" for the whole import), and
  * `addProblem` takes a location in the input and the offending value ("" for none).
  */
-import { nextAnycastAddress } from "../../controller/pools/pool-config.ts";
-import type { ReservedAddress } from "../../controller/pools/reserved-addresses.ts";
+import { nextAnycastAddress } from "../../controller/ipam/pools/pool-config.ts";
+import type { ReservedAddress } from "../../controller/ipam/pools/reserved-addresses.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";

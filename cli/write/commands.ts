@@ -10,17 +10,17 @@
  * its `context` has the pools and allocated addresses as the controller would compute them.
  */
 
-import { vipsOfPool, vipsOfService } from "../../controller/allocation/allocations.ts";
-import { ASSIGNED_CONDITION } from "../../controller/allocation/published.ts";
-import { familyOfVipName } from "../../controller/allocation/vip-names.ts";
-import { isOutsidePool } from "../../controller/rules/pool-source.ts";
+import { vipsOfPool, vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
+import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
+import { familyOfVipName } from "../../controller/ipam/allocation/vips.ts";
+import { isOutsidePool } from "../../controller/ipam/rules/pool-source.ts";
 import {
   IPS_ANNOTATION,
   parseRequest,
   RENUMBER_ANNOTATION,
   renumberPrefix,
   requestsSpecificAddress,
-} from "../../controller/rules/requests.ts";
+} from "../../controller/ipam/rules/requests.ts";
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { type Family, formatIp } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";

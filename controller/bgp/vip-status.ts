@@ -11,8 +11,7 @@ import {
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { ipOfVipName } from "../allocation/vip-names.ts";
-import { holderOf } from "../plan/vip-release.ts";
+import { holderOf, ipOfVipName } from "../ipam/allocation/vips.ts";
 import type { BgpReports, SpeakerSummary } from "./reports.ts";
 
 const MAX_NAMES = 8;

@@ -11,7 +11,7 @@ import { asObject, asText, fields, items, type Json, type JsonObject, parseMeta 
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { compilePool, isFatal } from "../pools/pool-config.ts";
+import { compilePool, isFatal } from "../ipam/pools/pool-config.ts";
 
 const APPLY_QUERY = { fieldManager: "berth-chart", force: "true", fieldValidation: "Strict" };
 

@@ -1,13 +1,12 @@
 /** Works out whether each address is announced and each Service has an address, and if not, why. */
-import { announcementMode, selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { announcementMode, selectsPeer, usesBgp, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { withoutPriorNote } from "../allocation/prior-status.ts";
-import { ASSIGNED_CONDITION } from "../allocation/published.ts";
-import { outsidePoolWarning, problemsReportedBySpeakers } from "../plan/address-warnings.ts";
-import { isManagedByBerth } from "../plan/plan.ts";
-import { usesBgp } from "./bgp.ts";
+import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
+import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
+import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
+import { isManagedByBerth } from "../ipam/assignment/plan.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
 

@@ -2,7 +2,6 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import { BGP_ANNOTATION, type BgpReport, parseBgpReport, type SessionReport } from "../../lib/model/bgp/report.ts";
-import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { hasSpeakerLeaseExpired, type LeaseView } from "./view.ts";
@@ -20,10 +19,6 @@ export interface NodeSession extends SessionReport {
 
 export interface SessionRow extends SessionReport {
   readonly nodes: readonly string[];
-}
-
-export function usesBgp(mode: AnnouncementMode): boolean {
-  return mode === "bgp" || mode === "both";
 }
 
 /** Leaves out the reports in expired Leases. */

@@ -16,8 +16,8 @@ import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace, type PoolSpace } from "../allocation/allocator.ts";
-import { size } from "../pools/interval-set.ts";
+import { findPoolSpace, type PoolSpace } from "../ipam/allocation/allocator.ts";
+import { size } from "../ipam/pools/interval-set.ts";
 import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
 import {
   bgpNodesOf,

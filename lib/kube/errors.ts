@@ -95,3 +95,13 @@ function causeChain(thrown: unknown): readonly Error[] {
   }
   return chain;
 }
+
+/** Returns undefined instead of rejecting on 404. */
+export async function ignoreNotFound(call: Promise<Json>): Promise<Json | undefined> {
+  try {
+    return await call;
+  } catch (thrown) {
+    if (BerthError.from(thrown).code === "not-found") return undefined;
+    throw thrown;
+  }
+}

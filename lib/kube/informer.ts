@@ -31,6 +31,12 @@ const objectsGauge = gauge("berth_informer_objects", "Objects in the cache.", ["
 
 const UNAVAILABLE_RETRY_MS = 60_000;
 
+/** The part of an Informer that reconcilers read from. */
+export interface Cache<T> {
+  get(key: string): T | undefined;
+  list(): readonly T[];
+}
+
 export interface InformerDeps {
   readonly clock: Clock;
   readonly random: Random;

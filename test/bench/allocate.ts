@@ -13,9 +13,9 @@ import {
   endCreation,
   setPools,
   setVip,
-} from "../../controller/allocation/allocations.ts";
-import { planService } from "../../controller/plan/plan.ts";
-import { activePools, type Pools, setPool } from "../../controller/pools/pools.ts";
+} from "../../controller/ipam/allocation/allocations.ts";
+import { planService } from "../../controller/ipam/assignment/plan.ts";
+import { activePools, type Pools, setPool } from "../../controller/ipam/pools/pools.ts";
 import { type Ip, parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";

@@ -10,7 +10,7 @@ import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { buildCli } from "../../scripts/image/cli.ts";
-import { type ServedPage, servePage } from "../controller/view/page-server.ts";
+import { type ServedPage, servePage } from "../controller/web-ui/page-server.ts";
 import { json } from "../lib/kube/fake-server.ts";
 import { HEALTHY_CLUSTER } from "./fixtures.ts";
 

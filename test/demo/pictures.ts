@@ -6,8 +6,8 @@
 
 import { writeFileSync } from "node:fs";
 import { root } from "../../scripts/image/names.ts";
-import { Chromium } from "../controller/view/chromium.ts";
 import { serveExampleCluster } from "../controller/view/example-cluster.ts";
+import { Chromium } from "../controller/web-ui/chromium.ts";
 import { Berth, target } from "../e2e/berth.ts";
 import { attach } from "../lab/lab.ts";
 import { runPodsOnOtherNodes } from "./pods.ts";

@@ -7,7 +7,7 @@ import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import "../../controller/io/app.ts";
+import "../../controller/app.ts";
 import "../../lib/kube/client.ts";
 import { counter, gauge, histogram, renderMetrics } from "../../lib/runtime/metrics.ts";
 import "../../speaker/lease/heartbeat-loop.ts";

@@ -1,6 +1,6 @@
 /** The startup checks of both programs, against an API server that serves the RBAC rules and CRDs of the manifest. */
 import { describe, expect, test } from "@jest/globals";
-import { controllerPreflight } from "../../controller/io/preflight.ts";
+import { controllerPreflight } from "../../controller/preflight.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";

@@ -3,7 +3,7 @@
  */
 import { execFile } from "node:child_process";
 import { beforeAll, test } from "@jest/globals";
-import { Chromium } from "../controller/view/chromium.ts";
+import { Chromium } from "../controller/web-ui/chromium.ts";
 import { Spawned } from "../lab/network/spawned.ts";
 import { berthNamespace, cliPath } from "./berth.ts";
 import { useTenant } from "./fixture.ts";

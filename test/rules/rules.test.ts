@@ -63,7 +63,7 @@ describe("packageOwners", () => {
       "speaker/loop.ts",
       'import { connect } from "node:net";',
       [
-        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, controller/io/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
+        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
       ],
     ],
     [

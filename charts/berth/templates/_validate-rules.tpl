@@ -1,5 +1,5 @@
 {{- /*
-The CRDs' CEL rules and the controller's checks (controller/pools/pool-config.ts), for _validate.tpl. The tests run the
+The CRDs' CEL rules and the controller's checks (controller/ipam/pools/pool-config.ts), for _validate.tpl. The tests run the
 cases in test/deploy/chart/cases.ts through these templates, the controller and the API server.
 Arguments: path, value, subject (the start of a message, with the path and the value).
 */ -}}

@@ -1,6 +1,6 @@
 /** Fits the routes of an imported pool to what an IPPool accepts, and to the BGPPeers that were imported. */
-import { checkRoutes } from "../../../controller/pools/bgp-routes.ts";
-import { addAll } from "../../../controller/pools/interval-set.ts";
+import { checkRoutes } from "../../../controller/ipam/pools/bgp-routes.ts";
+import { addAll } from "../../../controller/ipam/pools/interval-set.ts";
 import type { Family } from "../../../lib/address/ip.ts";
 import { type BgpRules, namedPeers, type RouteRule, selectsPeer } from "../../../lib/model/bgp/rules.ts";
 import { addNote, addProblem, type Report } from "../input/report.ts";

@@ -1,13 +1,13 @@
 /** Puts imported pools through the controller's own checks, and finds the pool that will own an address. */
-import { type ClusterRanges, clusterRanges } from "../../../controller/pools/cluster-ranges.ts";
-import { runs } from "../../../controller/pools/interval-set.ts";
-import { isFatal, type PoolProblem } from "../../../controller/pools/pool-config.ts";
-import { type ActivePool, activePools, type Pools, setPool } from "../../../controller/pools/pools.ts";
+import { type ClusterRanges, clusterRanges } from "../../../controller/ipam/pools/cluster-ranges.ts";
+import { runs } from "../../../controller/ipam/pools/interval-set.ts";
+import { isFatal, type PoolProblem } from "../../../controller/ipam/pools/pool-config.ts";
+import { type ActivePool, activePools, type Pools, setPool } from "../../../controller/ipam/pools/pools.ts";
 import {
   collectReservedAddresses,
   type ReservedAddress,
   reservedExternalIps,
-} from "../../../controller/pools/reserved-addresses.ts";
+} from "../../../controller/ipam/pools/reserved-addresses.ts";
 import type { Family, Ip } from "../../../lib/address/ip.ts";
 import { cidrRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";

@@ -2,7 +2,7 @@
  * Reads how kube-vip announces addresses. Its settings are environment variables, which come from a DaemonSet, a static
  * Pod or the values of its Helm chart.
  */
-import type { ReservedAddress } from "../../../controller/pools/reserved-addresses.ts";
+import type { ReservedAddress } from "../../../controller/ipam/pools/reserved-addresses.ts";
 import { parseIp } from "../../../lib/address/ip.ts";
 import { fields, type JsonObject, sortedJson } from "../../../lib/model/decode.ts";
 import { FieldReader } from "../bgp/field-reader.ts";

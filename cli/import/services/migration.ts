@@ -1,5 +1,5 @@
 /** The migration of one Service to Berth: which of its addresses it can keep. */
-import { isSubnetRouterAnycast } from "../../../controller/pools/pool-config.ts";
+import { isSubnetRouterAnycast } from "../../../controller/ipam/pools/pool-config.ts";
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { addNote, type Report } from "../input/report.ts";

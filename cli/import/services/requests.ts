@@ -6,7 +6,12 @@
  * describes how the other load balancer reads a Service's annotations. A `PoolDraft` is one of its pools, under the
  * original `name`. A `NamedPool` also has `newName`, the name of the IPPool that it becomes.
  */
-import { IPS_ANNOTATION, isUnspecified, POOL_ANNOTATION, parseRequest } from "../../../controller/rules/requests.ts";
+import {
+  IPS_ANNOTATION,
+  isUnspecified,
+  POOL_ANNOTATION,
+  parseRequest,
+} from "../../../controller/ipam/rules/requests.ts";
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../../lib/address/user-input.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";

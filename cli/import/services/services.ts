@@ -6,8 +6,8 @@
  * one Service's current addresses into those that it can keep and those that it will lose. Notes are messages to the
  * user.
  */
-import { isSubnetRouterAnycast } from "../../../controller/pools/pool-config.ts";
-import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/rules/requests.ts";
+import { isSubnetRouterAnycast } from "../../../controller/ipam/pools/pool-config.ts";
+import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/ipam/rules/requests.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { textMap } from "../../../lib/model/decode.ts";
 import { LB_CLASS } from "../../../lib/model/meta.ts";

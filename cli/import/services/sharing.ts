@@ -6,7 +6,7 @@
  * Its `noteSubject` is how messages name it, such as "Service shop/web". `ServiceRules` describes how the other load
  * balancer reads a Service's annotations.
  */
-import { commonPort, describeIncompatibility } from "../../../controller/rules/sharing.ts";
+import { commonPort, describeIncompatibility } from "../../../controller/ipam/rules/sharing.ts";
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { addNote, type Report } from "../input/report.ts";
 import { markAddressLost, type ServiceMigration, type ServiceRules } from "./migration.ts";

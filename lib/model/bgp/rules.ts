@@ -139,3 +139,7 @@ export const MODE_NAMES: Readonly<Record<AnnouncementMode, string>> = {
   both: "Layer2AndBGP",
   external: "AllocateOnly",
 };
+
+export function usesBgp(mode: AnnouncementMode): boolean {
+  return mode === "bgp" || mode === "both";
+}

@@ -1,8 +1,8 @@
 /** The controller's caches, allocation state and BGP reconciler, in simulated time. */
-import { BgpReconciler } from "../../../controller/io/bgp-reconciler.ts";
-import { ClusterState } from "../../../controller/io/cluster-state.ts";
-import { createWatches } from "../../../controller/io/watches.ts";
+import { BgpReconciler } from "../../../controller/bgp/reconciler.ts";
+import { ClusterState } from "../../../controller/cluster/cluster-state.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";
+import { createWatches } from "../../../controller/watches.ts";
 import type { PatchType } from "../../../lib/kube/api.ts";
 import { createLoop, DONE } from "../../../lib/kube/reconcile-loop.ts";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";

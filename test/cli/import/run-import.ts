@@ -5,7 +5,7 @@
 import { expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
-import { compilePool, isFatal } from "../../../controller/pools/pool-config.ts";
+import { compilePool, isFatal } from "../../../controller/ipam/pools/pool-config.ts";
 import { parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";

@@ -5,10 +5,10 @@
  */
 import { setImmediate as settled } from "node:timers/promises";
 import { parsePeerWithStatus } from "../../../controller/bgp/peer-status.ts";
-import { Controller } from "../../../controller/io/controller.ts";
+import { Controller } from "../../../controller/controller.ts";
+import type { Warning } from "../../../controller/events/limiter.ts";
+import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/rules/relevant-annotations.ts";
 import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
-import type { Warning } from "../../../controller/plan/events.ts";
-import { parseServiceWithRelevantAnnotations } from "../../../controller/rules/relevant-annotations.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { WorkQueue } from "../../../lib/kube/workqueue.ts";

@@ -1,10 +1,10 @@
 /** Runs the real PodMarker against an in-memory API server, with simulated speakers, kubelets and time. */
 import { parsePodSlice } from "../../../controller/dead-nodes/objects.ts";
-import { PodMarker } from "../../../controller/io/dead-nodes/pod-marker.ts";
+import { PodMarker } from "../../../controller/dead-nodes/pod-marker.ts";
+import type { Warning } from "../../../controller/events/limiter.ts";
+import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/rules/relevant-annotations.ts";
 import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";
-import type { Warning } from "../../../controller/plan/events.ts";
-import { parseServiceWithRelevantAnnotations } from "../../../controller/rules/relevant-annotations.ts";
 import { objectKey } from "../../../lib/kube/path.ts";
 import { GONE_PEERS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import { fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";

@@ -1,6 +1,6 @@
 /** A tenant that floods the API server with Services must delay only its own Services. See SECURITY.md. */
 import { describe, expect, test } from "@jest/globals";
-import { parseServiceWithRelevantAnnotations } from "../../../../controller/rules/relevant-annotations.ts";
+import { parseServiceWithRelevantAnnotations } from "../../../../controller/ipam/rules/relevant-annotations.ts";
 import { IS_FULL } from "../../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 

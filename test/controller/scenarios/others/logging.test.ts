@@ -3,7 +3,7 @@
  * of objects appear.
  */
 import { expect, test } from "@jest/globals";
-import { createWarningSender } from "../../../../controller/io/warnings.ts";
+import { createWarningSender } from "../../../../controller/events/sender.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
 import { clientOf } from "../../scripted-api.ts";
 import { TestCluster } from "../test-cluster.ts";

@@ -1,6 +1,6 @@
 /** Tests migration from MetalLB: its annotations work unchanged, and every Service keeps its address. */
 import { describe, expect, test } from "@jest/globals";
-import { POOL_SETTLE_MS } from "../../../../controller/queue/pool-settling.ts";
+import { POOL_SETTLE_MS } from "../../../../controller/ipam/pools/pool-settling.ts";
 import { clearForeignHost, reportForeignHost } from "../foreign-host.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 

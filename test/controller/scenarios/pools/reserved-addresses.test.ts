@@ -1,6 +1,6 @@
 /** Tests addresses that are in a pool but are reserved, permanently or for a time. */
 import { describe, expect, test } from "@jest/globals";
-import { awaitedNodes } from "../../../../controller/pools/reserved-addresses.ts";
+import { awaitedNodes } from "../../../../controller/ipam/pools/reserved-addresses.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 describe("reserved addresses", () => {

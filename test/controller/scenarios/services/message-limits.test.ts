@@ -1,9 +1,9 @@
 /** Tests that messages about very many items stay within the API server's size limits. See docs/troubleshooting.md. */
 import { expect, test } from "@jest/globals";
-import { createAllocations, setPools } from "../../../../controller/allocation/allocations.ts";
-import { eventJson } from "../../../../controller/plan/events.ts";
-import { planPoolStatus } from "../../../../controller/plan/pool-status.ts";
-import { activePools, type Pools, setPool } from "../../../../controller/pools/pools.ts";
+import { eventJson } from "../../../../controller/events/limiter.ts";
+import { createAllocations, setPools } from "../../../../controller/ipam/allocation/allocations.ts";
+import { activePools, type Pools, setPool } from "../../../../controller/ipam/pools/pools.ts";
+import { planPoolStatus } from "../../../../controller/pool-status/status.ts";
 import { fields } from "../../../../lib/model/decode.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
 import { must, poolOf } from "../../objects.ts";

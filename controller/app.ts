@@ -1,0 +1,237 @@
+/**
+ * Assembles the controller from its caches, work queue and leader election. Only the leader acts, except for
+ * marking a dead node's pods. A standby keeps its caches warm.
+ */
+import type { KubeApi } from "../lib/kube/api.ts";
+import { createLoop, type Loop } from "../lib/kube/reconcile-loop.ts";
+import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
+import { nodeOfLeaseKey } from "../lib/model/speaker-lease.ts";
+import type { Clock } from "../lib/runtime/clock.ts";
+import { assertNever } from "../lib/runtime/errors.ts";
+import type { Logger } from "../lib/runtime/log.ts";
+import type { Random } from "../lib/runtime/random.ts";
+import { type Scheduler, systemScheduler } from "../lib/runtime/scheduler.ts";
+import { Controller } from "./controller.ts";
+import { tryConnect } from "./dead-nodes/kubelet-ports.ts";
+import { MarkPodsSetting } from "./dead-nodes/setting.ts";
+import { createWarningSender } from "./events/sender.ts";
+import { Layer2Reconciler } from "./layer2-group/reconciler.ts";
+import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "./leader/leader-loop.ts";
+import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
+import type { Page, PageSource } from "./web-ui/server.ts";
+
+export interface AppOptions {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly namespace: string;
+  /** `<podUid>/<random>`: identifies this process in the leader's Lease. */
+  readonly identity: string;
+  /** The name of this pod, or "" if unknown. */
+  readonly podName: string;
+  /** Whether Berth manages Services that have no loadBalancerClass. */
+  readonly classLess: boolean;
+  /** Whether Berth's node agents probe free pool addresses to find other hosts that use them. */
+  readonly probeFreeAddresses: boolean;
+  readonly concurrency: number;
+  /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
+  readonly onLogLevel: (node: string, value: string | undefined) => void;
+  readonly scheduler?: Scheduler;
+  /** Starts the web UI (the "page"), which shows data from `source`. Absent unless the web UI is enabled. */
+  readonly startPage?: ((source: PageSource) => Page) | undefined;
+}
+
+/** How often the controller's periodic housekeeping runs. */
+const SWEEP_INTERVAL_MS = 10_000;
+
+export class App {
+  readonly #options: AppOptions;
+  readonly #watches: Watches;
+  readonly #loop: Loop;
+  readonly #leader: Leader;
+  readonly #controller: Controller;
+  readonly #layer2: Layer2Reconciler;
+  readonly #markPods: MarkPodsSetting;
+  readonly #page: Page | undefined;
+  /** This process is the elected leader. Work starts once the caches have synced too. */
+  #elected = false;
+  #working = false;
+
+  constructor(options: AppOptions) {
+    this.#options = options;
+    const { api, clock, random, log } = options;
+    const isPageEnabled = options.startPage !== undefined;
+    this.#watches = createWatches(api, options.namespace, this.#handlers(), { clock, random, log }, isPageEnabled);
+    this.#loop = createLoop({
+      name: "controller",
+      concurrency: options.concurrency,
+      reconcile: (key) => this.#controller.reconcile(key),
+      clock,
+      random,
+      log,
+    });
+    this.#leader = createLeader({
+      api,
+      namespace: options.namespace,
+      name: LEADER_LEASE,
+      identity: options.identity,
+      onEvent: (event) => this.#onLeaderEvent(event),
+      annotations: () => this.#leaseAnnotations(),
+      clock,
+      random,
+      log,
+    });
+    const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
+    this.#controller = new Controller({
+      api,
+      ...this.#watches,
+      enqueue: (key) => this.#loop.add(key),
+      clock,
+      isLeader: () => this.#leader.isLeading(),
+      warn,
+      log,
+      classLess: options.classLess,
+      namespace: options.namespace,
+    });
+    const isActive = () => this.#working && this.#leader.isLeading();
+    const shared = { ...options, ...this.#watches, renewals: this.#controller.renewals };
+    this.#layer2 = new Layer2Reconciler({ ...shared, isActive, pools: () => this.#controller.pools });
+    this.#markPods = new MarkPodsSetting({ ...shared, warn, tryConnect });
+    this.#page = options.startPage?.({
+      namespace: options.namespace,
+      api,
+      watches: this.#watches,
+      observedLease: () => this.#leader.observed,
+      renewals: this.#controller.renewals,
+      clock,
+      random,
+      log,
+    });
+  }
+
+  start(): void {
+    this.#watches.start();
+    this.#loop.start();
+    this.#leader.start();
+    this.#scheduleSweep();
+  }
+
+  /** Finishes the work in progress, then releases the Lease so that the other controller takes over at once. */
+  async stop(): Promise<void> {
+    this.#elected = false;
+    await this.#loop.stop();
+    this.#stopWorking();
+    await this.#leader.stop();
+    await this.#markPods.stop();
+    this.#watches.stop();
+    this.#page?.close();
+  }
+
+  /** Returns why this process is not ready to work as the leader, or undefined if it is ready. */
+  notReady(): string | undefined {
+    const missing = this.#watches.missing();
+    return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
+  }
+
+  /** Tells the speakers which free addresses to probe, and whether to probe peers that hold no address. */
+  #leaseAnnotations(): Readonly<Record<string, string>> | undefined {
+    const annotations = this.#controller.leaseAnnotations(this.#options.probeFreeAddresses);
+    return annotations && { ...annotations, [MARK_PODS_ANNOTATION]: this.#markPods.status };
+  }
+
+  #handlers(): WatchHandlers {
+    return {
+      onService: (key) => this.#controller.onService(key),
+      /** A "vip" is a VirtualIP, the custom resource for one allocated address. */
+      onVip: (name) => {
+        this.#controller.onVip(name);
+        this.#page?.onVip(name);
+      },
+      onPool: (name) => {
+        this.#controller.onPool(name);
+        this.#layer2.onPool();
+      },
+      onNamespace: (name) => this.#controller.onNamespace(name),
+      onNode: (name) => {
+        this.#options.onLogLevel(name, this.#watches.nodes.get(name)?.logLevel);
+        this.#controller.onNode(name);
+        this.#layer2.onNode(name);
+      },
+      onLease: (key) => {
+        const isRenewal = this.#controller.onLease(key);
+        this.#layer2.onLease(key);
+        this.#markPods.onSpeakerLease(nodeOfLeaseKey(key) ?? "", this.#watches.leases.get(key)?.gonePeers, isRenewal);
+      },
+      onServiceCidr: () => this.#controller.onServiceCidr(),
+      onBgpPeer: (name) => this.#controller.onBgpPeer(name),
+      onSynced: () => {
+        this.#page?.onSynced();
+        this.#markPods.start();
+        this.#startWorkingIfReady();
+      },
+    };
+  }
+
+  #onLeaderEvent(event: LeaderEvent): void {
+    switch (event.type) {
+      case "leading":
+        this.#elected = true;
+        this.#startWorkingIfReady();
+        return;
+      case "not-leading":
+        this.#elected = false;
+        this.#stopWorking();
+        return;
+      // etcd was restored from a backup, so the caches may hold objects that no longer exist.
+      case "rollback":
+        this.#controller.onEtcdRestored();
+        this.#watches.relist();
+        for (const informer of this.#markPods.informers) informer.relist();
+        return;
+      case "api-responded":
+        // The API server responded to a Lease request, which happens every 2 s, so informers whose list failed need not
+        // wait out their back-off. Do this on every response rather than once, because the first lists after an API
+        // server restart can fail too.
+        this.#watches.retryNow();
+        for (const informer of this.#markPods.informers) informer.retryNow();
+        return;
+      // A Lease request got no response. The leader election has already closed the connections and will retry.
+      case "pulse-lost":
+        this.#controller.onApiFailure();
+        return;
+      // The leader election has shut down.
+      case "ended":
+        return;
+      default:
+        assertNever(event);
+    }
+  }
+
+  #startWorkingIfReady(): void {
+    if (!this.#elected || this.#working || this.notReady() !== undefined) return;
+    this.#working = true;
+    this.#options.log.info(
+      { services: this.#watches.services.list().length, virtualips: this.#watches.vips.list().length },
+      "Started reconciling as leader",
+    );
+    // Builds the allocation state from the caches and starts reconciling. `end` discards that state.
+    this.#controller.begin();
+    this.#layer2.sweep();
+  }
+
+  #stopWorking(): void {
+    if (!this.#working) return;
+    this.#working = false;
+    this.#controller.end();
+  }
+
+  #scheduleSweep(): void {
+    const scheduler = this.#options.scheduler ?? systemScheduler;
+    scheduler.after(SWEEP_INTERVAL_MS, () => {
+      this.#controller.sweep();
+      this.#layer2.sweep();
+      this.#scheduleSweep();
+    });
+  }
+}

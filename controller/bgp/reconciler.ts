@@ -1,0 +1,247 @@
+/**
+ * Writes the status of BGPPeers and of VirtualIPs that use BGP, from the reports in the speakers' Leases. While there is
+ * no such object, it ignores the Leases.
+ *
+ * Its work queue keys are `bgp:peer:NAME` and `bgp:vip:NAME` for one status, `bgp:scan` to find the objects that changed
+ * reports affect, and `bgp:expire` to expire Leases.
+ */
+import type { Ip } from "../../lib/address/ip.ts";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import type { Cache } from "../../lib/kube/informer.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { includesIp } from "../../lib/model/bgp/address-set.ts";
+import type { ResetTurn } from "../../lib/model/bgp/peer.ts";
+import { announcementMode, usesBgp } from "../../lib/model/bgp/rules.ts";
+import type { JsonObject } from "../../lib/model/decode.ts";
+import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
+import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import { patchStatus } from "../cluster/writes.ts";
+import type { Warning } from "../events/limiter.ts";
+import { ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
+import { hasUnseenRenewal } from "../leases/read-lease.ts";
+import type { LeaseSummary } from "../leases/summary.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
+import { bgpAddressesUnannounced, bgpSessions, bgpSessionsEstablished } from "../metrics.ts";
+import { type PeerWithStatus, planPeerStatus } from "./peer-status.ts";
+import { BgpReports, type Speaker } from "./reports.ts";
+import { findResetFailure, nextResetTurn } from "./resets.ts";
+import { planVipStatus } from "./vip-status.ts";
+
+/** Per object. */
+const MIN_WRITE_INTERVAL_MS = 1_000;
+/**
+ * Every speaker receives a BGPPeer's status, which lists the connected nodes. In a large cluster, the writes are spaced
+ * out to keep this traffic near 2 MB/s.
+ */
+const PEER_STATUS_BYTES_PER_MS = 2_000;
+/** One new route changes the reports of all nodes, and one scan handles them together. */
+const MIN_SCAN_INTERVAL_MS = 200;
+
+export interface BgpReconcilerDeps {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  /** The namespace of the speakers' Leases. */
+  readonly namespace: string;
+  readonly leases: Cache<LeaseSummary>;
+  readonly renewals: LeaseTracker;
+  readonly vips: Cache<VirtualIP>;
+  /** Empty if the manifest is from before BGP mode. */
+  readonly bgpPeers: Cache<PeerWithStatus>;
+  enqueue(key: string): void;
+  warn(warning: Warning): void;
+}
+
+export class BgpReconciler {
+  readonly #deps: BgpReconcilerDeps;
+  /** The addresses of the VirtualIPs that use BGP or still have a BGP status, by name. */
+  readonly #addresses = new Map<string, Ip | undefined>();
+  /** The subset of those that should have a route, but whose status names no node. */
+  readonly #unannounced = new Set<string>();
+  /** When each status was last written, by `peer:NAME` or `vip:NAME`. Bounded by the number of those objects. */
+  readonly #lastWriteMs = new Map<string, number>();
+  /** `PeerStatusPlan.down`, by `peer:NAME`. */
+  readonly #lastDown = new Map<string, ReadonlySet<string>>();
+  /** `shared` is a fingerprint of what the statuses of all VirtualIPs depend on. */
+  #lastScan: { readonly atMs: number; readonly speakers: readonly Speaker[]; readonly shared: string } | undefined;
+  /** Undefined while BGP is not in use, or this process is not the leader. */
+  #reports: BgpReports | undefined;
+  /** Kept here because the cache can lag behind the statuses that name it. A new leader reads it from them. */
+  #turn: ResetTurn | undefined;
+
+  constructor(deps: BgpReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call it on becoming leader, once the caches have synced. */
+  load(): void {
+    for (const { meta } of this.#deps.vips.list()) this.onVip(meta.name);
+    for (const { meta } of this.#deps.bgpPeers.list()) this.onPeer(meta.name);
+  }
+
+  clear(): void {
+    this.#addresses.clear();
+    this.#lastWriteMs.clear();
+    this.#lastDown.clear();
+    this.#reports = undefined;
+    this.#lastScan = undefined;
+    this.#unannounced.clear();
+    bgpAddressesUnannounced.set({}, 0);
+    for (const { meta } of this.#deps.bgpPeers.list()) updateSessionMetrics(meta.name, undefined);
+  }
+
+  onPeer(name: string): void {
+    updateSessionMetrics(name, this.#deps.bgpPeers.get(name));
+    this.#startOrStopTracking();
+    this.#deps.enqueue(`bgp:peer:${name}`);
+    this.#deps.enqueue("bgp:scan");
+  }
+
+  onVip(name: string): void {
+    const vip = this.#deps.vips.get(name);
+    if (vip?.bgp !== undefined || vip?.bgpNodes !== undefined) this.#addresses.set(name, ipOfVipName(name));
+    else if (!this.#addresses.delete(name)) return;
+    if (vip !== undefined && isUnannounced(vip)) this.#unannounced.add(name);
+    else this.#unannounced.delete(name);
+    bgpAddressesUnannounced.set({}, this.#unannounced.size);
+    this.#startOrStopTracking();
+    this.#deps.enqueue(`bgp:vip:${name}`);
+  }
+
+  /** `key` is the Lease's `namespace/name`. */
+  onLease(key: string, isRenewal: boolean): void {
+    const node = nodeOfLeaseKey(key);
+    if (this.#reports === undefined || node === undefined) return;
+    const { leases, enqueue } = this.#deps;
+    if (this.#reports.update(node, leases.get(key), isRenewal)) enqueue("bgp:scan");
+  }
+
+  /** Call it when the API server fails to respond, since the speakers probably cannot renew their Leases either. */
+  onApiFailure(): void {
+    const now = this.#deps.clock.monotonicMs();
+    for (const { node } of this.#deps.leases.list()) this.#reports?.postponeExpiry(node, now);
+  }
+
+  /** Whether a live speaker still announces a route to the address. */
+  isRouted({ meta }: VirtualIP): boolean {
+    if (this.#reports === undefined) return false;
+    const ip = ipOfVipName(meta.name);
+    return ip !== undefined && this.#reports.isAnnounced(ip);
+  }
+
+  /** `key` lacks the prefix `bgp:`. `nowText` is the current time in RFC 3339 format. */
+  async reconcile(key: string, nowText: string): Promise<Outcome> {
+    const reports = this.#reports;
+    if (reports === undefined) return DONE;
+    if (key === "expire") return this.#expireLeases(reports);
+    if (key === "scan") return this.#scan(reports, nowText);
+    const { bgpPeers, vips, warn } = this.#deps;
+    const name = key.slice(key.indexOf(":") + 1);
+    const peer = key.startsWith("peer:") ? bgpPeers.get(name) : undefined;
+    const vip = key.startsWith("vip:") && this.#addresses.has(name) ? vips.get(name) : undefined;
+    if (vip !== undefined) {
+      const status = planVipStatus(vip, bgpPeers.list(), reports, nowText);
+      return status === undefined ? DONE : this.#writeStatus(key, "virtualips", vip.meta, status);
+    }
+    if (peer === undefined) {
+      this.#lastWriteMs.delete(key);
+      this.#lastDown.delete(key);
+      return DONE;
+    }
+    const speakers = reports.speakers();
+    const failure = findResetFailure(bgpPeers.list(), speakers);
+    this.#turn = nextResetTurn(this.#turn, speakers, failure);
+    const plan = planPeerStatus(
+      peer,
+      { speakers, turn: this.#turn, failure, lastDown: this.#lastDown.get(key) },
+      nowText,
+    );
+    const { meta } = peer;
+    if (plan.status !== undefined) {
+      const intervalMs = (JSON.stringify(plan.status).length * speakers.length) / PEER_STATUS_BYTES_PER_MS;
+      const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
+      if (outcome.type !== "done") return outcome;
+    }
+    this.#lastDown.set(key, plan.down);
+    for (const warning of plan.warnings)
+      warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, action: "Announce", ...warning });
+    return DONE;
+  }
+
+  #startOrStopTracking(): void {
+    const { bgpPeers, leases, renewals, clock, enqueue } = this.#deps;
+    if (this.#addresses.size === 0 && bgpPeers.list().length === 0) this.clear();
+    else if (this.#reports === undefined) {
+      this.#reports = new BgpReports(leases.list(), renewals, clock.monotonicMs());
+      this.#turn = bgpPeers.list().find(({ reset }) => reset !== undefined)?.reset;
+      enqueue("bgp:expire");
+    }
+  }
+
+  #scan(reports: BgpReports, nowText: string): Outcome {
+    const { vips, bgpPeers, clock, enqueue } = this.#deps;
+    const [last, now] = [this.#lastScan, clock.monotonicMs()];
+    const waitMs = (last?.atMs ?? Number.NEGATIVE_INFINITY) + MIN_SCAN_INTERVAL_MS - now;
+    if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
+    const [peers, speakers] = [bgpPeers.list(), reports.speakers()];
+    const shared = JSON.stringify([peers.map(({ meta }) => meta.name), reports.summary()]);
+    this.#lastScan = { atMs: now, speakers, shared };
+    if (speakers !== last?.speakers) for (const { meta } of peers) enqueue(`bgp:peer:${meta.name}`);
+    enqueue("bgp:expire");
+    const changed = reports.takeChangedAddresses();
+    for (const [name, ip] of this.#addresses) {
+      const isAffected = shared !== last?.shared || (ip !== undefined && includesIp(changed, ip));
+      const vip = isAffected ? vips.get(name) : undefined;
+      if (vip === undefined) continue;
+      if (isBeingReleased(vip) && !this.isRouted(vip)) enqueue(`vip:${name}`);
+      else if (planVipStatus(vip, peers, reports, nowText) !== undefined) enqueue(`bgp:vip:${name}`);
+    }
+    return DONE;
+  }
+
+  async #expireLeases(reports: BgpReports): Promise<Outcome> {
+    const { clock } = this.#deps;
+    for (const node of reports.overdue(clock.monotonicMs())) {
+      if (await hasUnseenRenewal(this.#deps, node)) reports.postponeExpiry(node, clock.monotonicMs());
+      else {
+        reports.expire(node, clock.monotonicMs());
+        this.#deps.enqueue("bgp:scan");
+      }
+    }
+    const afterMs = reports.nextExpiryMs() - clock.monotonicMs();
+    return Number.isFinite(afterMs) ? { type: "requeue", afterMs } : DONE;
+  }
+
+  async #writeStatus(
+    key: string,
+    plural: string,
+    meta: ObjectMeta,
+    status: JsonObject,
+    intervalMs = 0,
+  ): Promise<Outcome> {
+    const now = this.#deps.clock.monotonicMs();
+    const lastWriteMs = this.#lastWriteMs.get(key) ?? Number.NEGATIVE_INFINITY;
+    const waitMs = lastWriteMs + Math.max(intervalMs, MIN_WRITE_INTERVAL_MS) - now;
+    if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
+    await patchStatus(this.#deps.api, plural, meta, status);
+    this.#lastWriteMs.set(key, now);
+    return DONE;
+  }
+}
+
+function isUnannounced(vip: VirtualIP): boolean {
+  return usesBgp(announcementMode(vip)) && vip.services.length > 0 && vip.bgpNodes === undefined;
+}
+
+/** Exports the counts in the BGPPeer's status. Without a BGPPeer, removes its series. */
+function updateSessionMetrics(name: string, peer: PeerWithStatus | undefined): void {
+  const [established = 0, total = 0] = peer?.status.sessions.split("/").map(Number) ?? [];
+  for (const [metric, value] of [
+    [bgpSessionsEstablished, established],
+    [bgpSessions, total],
+  ] as const) {
+    if (peer === undefined) metric.remove({ peer: name });
+    else metric.set({ peer: name }, value);
+  }
+}

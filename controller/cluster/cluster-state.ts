@@ -1,0 +1,402 @@
+/**
+ * Keeps the allocation state and the pools up to date from the caches and the controller's own writes, and enqueues the
+ * objects that each change affects.
+ */
+import { type Ip, parseIp } from "../../lib/address/ip.ts";
+import type { Cache } from "../../lib/kube/informer.ts";
+import type { IPPool } from "../../lib/model/ip-pool.ts";
+import type { Namespace } from "../../lib/model/namespace.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
+import type { ServiceCidr } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
+import { type RawNodeNetworks, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import {
+  type Allocations,
+  createAllocations,
+  setPools,
+  setRequests,
+  setService,
+  setSharer,
+  setVip,
+  vipsOfService,
+} from "../ipam/allocation/allocations.ts";
+import { poolOf } from "../ipam/allocation/allocator.ts";
+import { ipOfVipName, knownForeignMac } from "../ipam/allocation/vips.ts";
+import type { PlanContext } from "../ipam/assignment/context.ts";
+import { isManagedByBerth } from "../ipam/assignment/plan.ts";
+import { clusterRanges, reservedClusterIps } from "../ipam/pools/cluster-ranges.ts";
+import { activePools, type PoolEntry, type Pools, setPool } from "../ipam/pools/pools.ts";
+import { type ReservedAddressCaches, ReservedAddressSource } from "../ipam/pools/reserved-address-source.ts";
+import { reservedExternalIps } from "../ipam/pools/reserved-addresses.ts";
+import { isProxyRuledOut, vipsToReevaluate } from "../ipam/rules/quarantine.ts";
+import { parseRequest, sharingKeyOf } from "../ipam/rules/requests.ts";
+import { sharingInfoOf } from "../ipam/rules/sharing.ts";
+import { LeaseTracker } from "../leases/tracker.ts";
+import { type AssumeCache, createAssumeCache } from "./assume-cache.ts";
+import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "./wake-triggers.ts";
+
+export interface Caches extends ReservedAddressCaches {
+  readonly services: Cache<Service>;
+  readonly vips: Cache<VirtualIP>;
+  readonly pools: Cache<IPPool>;
+  readonly namespaces: Cache<Namespace>;
+  /** Empty or absent where the API is unavailable. */
+  readonly serviceCidrs?: Cache<ServiceCidr>;
+}
+
+export interface ClusterStateDeps extends Caches {
+  readonly renewals: LeaseTracker;
+  /**
+   * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (pools or namespace labels changed, so retry
+   * all Services that wait for an address) and `freed` (an address may have become available).
+   */
+  enqueue(key: string): void;
+}
+
+/**
+ * The latest state of a Service (`key` is `namespace/name`) or a VirtualIP. The object is undefined if it does not
+ * exist.
+ */
+export type Observation =
+  | { readonly type: "service"; readonly key: string; readonly service: Service | undefined }
+  | { readonly type: "vip"; readonly name: string; readonly vip: VirtualIP | undefined };
+
+export class ClusterState {
+  readonly services: AssumeCache<Service>;
+  readonly vips: AssumeCache<VirtualIP>;
+  allocations: Allocations = createAllocations();
+  pools: Pools = new Map();
+  readonly #deps: ClusterStateDeps;
+  readonly #reservedSource: ReservedAddressSource;
+  readonly #requestersOf: (name: string) => readonly string[];
+  /** The pools or the reserved addresses have changed, so the allocator is rebuilt before its next use. */
+  #isAllocatorStale = false;
+  /** The relevant fields of each Node, Lease and Namespace as last seen, by `kind/name`. Bounded by their number. */
+  readonly #fingerprints = new Map<string, string>();
+
+  /** The externalIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
+  readonly #externalIps = new Map<string, readonly string[]>();
+  /** The ClusterIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
+  readonly #clusterIps = new Map<string, readonly string[]>();
+
+  /** `requestersOf` returns the pending Services (`namespace/name`) that request a VirtualIP's address. */
+  constructor(deps: ClusterStateDeps, requestersOf: (name: string) => readonly string[]) {
+    this.#deps = deps;
+    this.#reservedSource = new ReservedAddressSource(deps, deps.renewals);
+    this.#requestersOf = requestersOf;
+    this.services = createAssumeCache<Service>((key) => deps.services.get(key));
+    this.vips = createAssumeCache<VirtualIP>((name) => deps.vips.get(name));
+  }
+
+  /** The up-to-date input for planning. */
+  planContext(): PlanContext {
+    if (this.#isAllocatorStale) this.#rebuildAllocator();
+    const { allocations, pools } = this;
+    const { namespaces } = this.#deps;
+    const serviceOf = (key: string) => this.services.get(key);
+    return { allocations, pools, namespaceLabels: (name) => namespaces.get(name)?.labels, serviceOf };
+  }
+
+  /** Loads the state from the caches, which must have synced, and enqueues every object. */
+  load(): void {
+    const { services, vips, pools, nodes, leases, namespaces, enqueue } = this.#deps;
+    this.allocations = createAllocations();
+    const known: Pools = new Map([...this.pools].filter(([name]) => pools.get(name) !== undefined));
+    this.pools = pools.list().reduce((all, pool) => setPool(all, pool.meta.name, pool), known);
+    for (const vip of vips.list()) setVip(this.allocations, vip.meta.name, vip);
+    for (const service of services.list()) {
+      setService(this.allocations, serviceKey(service.meta), service);
+      setRequests(this.allocations, serviceKey(service.meta), requestedIps(service));
+      this.#recordSpecAddresses(serviceKey(service.meta), service);
+      this.#recordSharingInfo(serviceKey(service.meta), service);
+    }
+    for (const node of nodes.list()) this.#fingerprints.set(`node/${node.name}`, nodeFingerprint(node));
+    for (const lease of leases.list())
+      this.#fingerprints.set(`lease/${speakerLeaseName(lease.node)}`, leaseFingerprint(lease));
+    for (const { name, labels } of namespaces.list())
+      this.#fingerprints.set(`namespace/${name}`, JSON.stringify(labels));
+    this.#rebuildAllocator();
+    for (const service of [...services.list()].sort(byStartupOrder)) enqueue(`service:${serviceKey(service.meta)}`);
+    for (const vip of vips.list()) this.onVip(vip.meta.name);
+    for (const name of this.pools.keys()) enqueue(`pool:${name}`);
+  }
+
+  /**
+   * Forgets everything but the pools, whose last valid configuration is needed if this process becomes leader again.
+   */
+  reset(): void {
+    this.services.clear();
+    this.vips.clear();
+    this.allocations = createAllocations();
+    this.#reservedSource.reset();
+    this.#externalIps.clear();
+    this.#clusterIps.clear();
+    this.#fingerprints.clear();
+  }
+
+  onService(key: string): void {
+    // An event that only echoes our own write needs no reconcile: the reconcile that wrote has seen the result.
+    const isEcho = this.services.isConfirmed(key);
+    this.#refreshService(key);
+    if (isEcho) return;
+    this.#deps.enqueue(`service:${key}`);
+  }
+
+  onVip(name: string): void {
+    const before = this.allocations.vips.get(name);
+    const isEcho = this.vips.isConfirmed(name);
+    this.#refreshVip(name);
+    this.#deps.enqueue(`vip:${name}`);
+    const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
+    const claimed = this.allocations.claims.get(name)?.keys() ?? [];
+    const affected = new Set([...inVip, ...claimed]);
+    // `creator` is the Service whose reconcile is creating the VirtualIP. Skip a Service that is alone on the address
+    // if its own reconcile caused this event. Never skip it while a foreign host uses the address.
+    const creator = this.allocations.creating.get(name)?.key;
+    const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
+    if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
+    for (const key of affected) this.#deps.enqueue(`service:${key}`);
+  }
+
+  /** Also called while another replica is the leader, so that this one knows each pool's last valid spec later. */
+  rememberPool(name: string): void {
+    this.pools = setPool(this.pools, name, this.#deps.pools.get(name));
+  }
+
+  onPool(name: string): void {
+    const before = this.pools.get(name);
+    this.rememberPool(name);
+    const after = this.pools.get(name);
+    // The controller's own status writes also arrive as changes. They affect nothing here.
+    const isSame = before?.compiled === after?.compiled && isPoolDeleting(before) === isPoolDeleting(after);
+    // `enqueue` can start the reconcile synchronously, so the allocator must be marked stale first.
+    if (!isSame) this.#invalidateAllocator();
+    this.#deps.enqueue(`pool:${name}`);
+    if (isSame) return;
+    for (const [pool, usage] of this.allocations.poolUsage) {
+      // This pool's VirtualIPs carry a copy of its settings. VirtualIPs whose own pool no longer covers their address
+      // may now move to this one.
+      const own = this.pools.get(pool);
+      const affected = pool === name || own === undefined || isPoolDeleting(own) ? usage.names : usage.outsidePool;
+      for (const vip of affected) this.#enqueueServicesOf(vip);
+    }
+  }
+
+  /** Namespace labels decide which pools a Service may use. Assigned addresses are not affected. */
+  onNamespace(name: string): void {
+    const labels = this.#deps.namespaces.get(name)?.labels;
+    if (!this.#updateFingerprint(`namespace/${name}`, labels && JSON.stringify(labels))) return;
+    this.allocations.poolOrderCache.delete(name);
+    this.#deps.enqueue("waiting");
+  }
+
+  onNode(name: string): void {
+    const node = this.#deps.nodes.get(name);
+    if (this.#updateFingerprint(`node/${name}`, node && nodeFingerprint(node))) this.#invalidateAllocator();
+  }
+
+  onServiceCidr(): void {
+    this.#invalidateAllocator();
+  }
+
+  onLease(key: string): void {
+    const lease = this.#deps.leases.get(key);
+    const isReportBack = lease !== undefined && this.#reservedSource.isReportMissing(lease);
+    const leaseChanged = this.#updateFingerprint(
+      `lease/${key.slice(key.lastIndexOf("/") + 1)}`,
+      lease && leaseFingerprint(lease),
+    );
+    if (leaseChanged || isReportBack) this.#invalidateAllocator();
+  }
+
+  /** Applies the result of our own write or read before the watch delivers it. */
+  observe(observation: Observation, now: number): void {
+    if (observation.type === "service") {
+      this.services.assume(observation.key, observation.service, now);
+      this.#refreshService(observation.key);
+    } else {
+      this.vips.assume(observation.name, observation.vip, now);
+      this.#refreshVip(observation.name);
+    }
+  }
+
+  /** Enqueues the pool that contains this VirtualIP's address, because its counts may have changed. */
+  enqueuePoolOf(name: string): void {
+    const ip = ipOfVipName(name);
+    const pool = ip && poolOf(this.allocations.allocator, ip);
+    if (pool !== undefined) this.#deps.enqueue(`pool:${pool.name}`);
+  }
+
+  /** Call it periodically. Forgets our writes that the watch never confirmed, and ends expired reservations. */
+  sweep(now: number): void {
+    if (this.#reservedSource.needsRefresh()) this.#invalidateAllocator();
+    for (const key of this.services.expire(now)) this.onService(key);
+    for (const name of this.vips.expire(now)) this.onVip(name);
+  }
+
+  #invalidateAllocator(): void {
+    this.#isAllocatorStale = true;
+    this.#deps.enqueue("waiting");
+    for (const pool of this.pools.keys()) this.#deps.enqueue(`pool:${pool}`);
+  }
+
+  #rebuildAllocator(): void {
+    this.#isAllocatorStale = false;
+    const before = vipsWithoutPool(this.allocations);
+    // Node agents probe free addresses by ARP. One unanswered probe proves that no host does proxy ARP for the pool.
+    this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
+    const { reserved, unknownSubnets, nodeSubnets } = this.#reservedSource.read((ip) =>
+      isProxyRuledOut(this.allocations, this.pools, ip),
+    );
+    const ranges = clusterRanges(this.#deps.serviceCidrs?.list() ?? [], this.#deps.nodes.list());
+    const all = [
+      ...reservedClusterIps(this.#clusterIps, ranges),
+      ...reserved,
+      ...reservedExternalIps(this.#externalIps),
+    ];
+    setPools(this.allocations, activePools(this.pools, all, unknownSubnets, { ...ranges, nodeSubnets }));
+    const after = vipsWithoutPool(this.allocations);
+    for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
+    // Enqueue the VirtualIPs whose InPool condition may change: a pool edit removed or restored their address, or the
+    // cause changed, for example because the pool is now deleted.
+    for (const name of new Set([...before.keys(), ...after.keys()])) {
+      if (before.get(name) !== after.get(name)) this.#deps.enqueue(`vip:${name}`);
+    }
+  }
+
+  /** Enqueues the Services that have this VirtualIP, except for `exceptKey`. */
+  #enqueueServicesOf(name: string, exceptKey = ""): void {
+    const keys = (this.allocations.vips.get(name)?.services ?? []).map(serviceKey);
+    for (const key of keys) if (key !== exceptKey) this.#deps.enqueue(`service:${key}`);
+  }
+
+  /** Enqueues the Services that request this address, so that their messages name its current owner. */
+  #enqueueRequesters(name: string): void {
+    for (const key of this.#requestersOf(name)) this.#deps.enqueue(`service:${key}`);
+  }
+
+  /** Stores the fingerprint and returns whether it differs from the previous one for this key. */
+  #updateFingerprint(key: string, fingerprint: string | undefined): boolean {
+    const before = this.#fingerprints.get(key);
+    if (fingerprint === undefined) this.#fingerprints.delete(key);
+    else this.#fingerprints.set(key, fingerprint);
+    return before !== fingerprint;
+  }
+
+  /** Records the Service's externalIPs and ClusterIPs. True if the allocator must be rebuilt. */
+  #recordSpecAddresses(key: string, service: Service | undefined): boolean {
+    const external = replaceAddresses(this.#externalIps, key, service?.externalIPs ?? []);
+    const clusterIps = replaceAddresses(this.#clusterIps, key, service?.clusterIPs ?? []).map((text) => parseIp(text));
+    // Nearly every Service has a ClusterIP, so a changed one triggers a rebuild only if it lies inside a pool.
+    return (
+      external.length > 0 ||
+      clusterIps.some((ip) => ip.ok && poolOf(this.allocations.allocator, ip.value) !== undefined)
+    );
+  }
+
+  #refreshService(key: string): void {
+    setRequests(this.allocations, key, requestedIps(this.services.get(key)));
+    if (this.#recordSpecAddresses(key, this.services.get(key))) this.#invalidateAllocator();
+    this.#refreshSharer(key);
+    const before = this.allocations.claimsByService.get(key) ?? [];
+    if (setService(this.allocations, key, this.services.get(key))) this.#deps.enqueue("freed");
+    const after = this.allocations.claimsByService.get(key) ?? [];
+    for (const name of [...before, ...after]) {
+      if (before.includes(name) && after.includes(name)) continue;
+      this.enqueuePoolOf(name);
+      // The other Services on this address may be reporting a sharing conflict with this Service, which may no longer
+      // use the address.
+      this.#enqueueServicesOf(name, key);
+      if (!before.includes(name)) this.#enqueueRequesters(name);
+      // An empty VirtualIP may have been kept only because of this Service's claim.
+      else if (this.allocations.vips.get(name)?.services.length === 0) this.#deps.enqueue(`vip:${name}`);
+    }
+  }
+
+  /**
+   * Records the Service's sharing properties. If they changed, enqueues all Services on its addresses. The VirtualIP
+   * watch would miss some changes, since a VirtualIP lists each Service's ports but not its selector.
+   */
+  #refreshSharer(key: string): void {
+    const service = this.services.get(key);
+    if (!this.#recordSharingInfo(key, service)) return;
+    this.#deps.enqueue("freed");
+    for (const vip of vipsOfService(this.allocations, key)) this.#enqueueServicesOf(vip.meta.name);
+  }
+
+  /**
+   * A Service whose sharing key was removed is still tracked while it shares an address. Returns true if anything
+   * changed.
+   */
+  #recordSharingInfo(key: string, service: Service | undefined): boolean {
+    const sharingKey = (service && sharingKeyOf(service)) ?? "";
+    const sharesAddress = () => vipsOfService(this.allocations, key).some((vip) => vip.services.length > 1);
+    const isRelevant = service !== undefined && (sharingKey !== "" || sharesAddress());
+    return setSharer(this.allocations, key, isRelevant ? sharingInfoOf(service, sharingKey) : undefined);
+  }
+
+  #refreshVip(name: string): void {
+    const before = this.allocations.vips.get(name);
+    const vip = this.vips.get(name);
+    const freed = setVip(this.allocations, name, vip);
+    if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
+    // Enqueue the remaining Services here, since `onVip` may skip the watch event as an echo of our own write.
+    if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
+    // Once a foreign host replies for enough addresses to suggest proxy ARP, re-evaluate the conflict on each of them.
+    for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
+    if (freed || before === undefined) this.enqueuePoolOf(name);
+    if (before === undefined || servicesChanged(before, vip)) this.#enqueueRequesters(name);
+    for (const pool of new Set([before?.pool, vip?.pool])) if (pool !== undefined) this.#deps.enqueue(`pool:${pool}`);
+  }
+}
+
+/** The planning input that a newly elected controller would build from these caches. */
+export function buildPlanContext(caches: Caches): PlanContext {
+  const renewals = new LeaseTracker();
+  for (const lease of caches.leases.list()) renewals.observe(lease.node, lease, caches.clock.monotonicMs());
+  const state = new ClusterState({ ...caches, renewals, enqueue: () => undefined }, () => []);
+  state.load();
+  return state.planContext();
+}
+
+function requestedIps(service: Service | undefined): readonly Ip[] {
+  // `true`: Services without a loadBalancerClass count as managed too.
+  if (service === undefined || !isManagedByBerth(service, true)) return [];
+  const request = parseRequest(service);
+  return request.ok ? [...request.value.ips.values()] : [];
+}
+
+/** Returns the old and new addresses if they differ, else none. */
+function replaceAddresses(
+  byService: Map<string, readonly string[]>,
+  key: string,
+  after: readonly string[],
+): readonly string[] {
+  const before = byService.get(key) ?? [];
+  if (after.length === 0) byService.delete(key);
+  else byService.set(key, after);
+  return before.join() === after.join() ? [] : [...before, ...after];
+}
+
+function nodeFingerprint({ addresses, podCIDRs }: NodeAddressList): string {
+  return [...addresses, ...podCIDRs].join();
+}
+
+function leaseFingerprint({ interfacesJson, foreignHostsJson }: RawNodeNetworks): string {
+  return `${interfacesJson} ${foreignHostsJson}`;
+}
+
+function isPoolDeleting(entry: PoolEntry | undefined): boolean {
+  return entry?.pool.meta.deletionTimestamp !== undefined;
+}
+
+/**
+ * Services that have addresses come first, so that those are confirmed before new ones are assigned. Then oldest first.
+ */
+function byStartupOrder(left: Service, right: Service): number {
+  const unassignedLast = Number(left.ingress.length === 0) - Number(right.ingress.length === 0);
+  if (unassignedLast !== 0) return unassignedLast;
+  const sortKeyOf = (service: Service) => `${service.meta.creationTimestamp} ${serviceKey(service.meta)}`;
+  return sortKeyOf(left) < sortKeyOf(right) ? -1 : 1;
+}

@@ -1,0 +1,125 @@
+/**
+ * The setting markPodsNotReady. It runs the PodMarker and its watches while the ConfigMap exists and the controller has
+ * the permissions. A flag would need a restart, which applying one manifest cannot cause.
+ */
+import type { Informer } from "../../lib/kube/api.ts";
+import { createInformer } from "../../lib/kube/informer.ts";
+import { apiPath, KUBELET_LEASE_NAMESPACE, kubeletLeasePath } from "../../lib/kube/path.ts";
+import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import { MARK_PODS_CONFIG_MAP, type MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
+import { parseMeta } from "../../lib/model/decode.ts";
+import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
+import { parseRenewal } from "../../lib/model/speaker-lease.ts";
+import { checkPermissions, type Permission } from "../../lib/preflight/permissions.ts";
+import { LeaseTracker } from "../leases/tracker.ts";
+import { parsePodSlice } from "./objects.ts";
+import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
+
+export type MarkPodsDeps = Omit<PodMarkerDeps, "slices" | "kubeletRenewals">;
+
+const PERMISSIONS: readonly Permission[] = [
+  { group: "", resource: "pods", verbs: ["get"] },
+  { group: "", resource: "pods/status", verbs: ["patch"] },
+  { group: "coordination.k8s.io", resource: "leases", verbs: ["list", "watch"], namespace: KUBELET_LEASE_NAMESPACE },
+];
+const RECHECK_FORBIDDEN_MS = 5_000;
+const RECHECK_ALLOWED_MS = 60_000;
+
+export class MarkPodsSetting {
+  readonly #deps: MarkPodsDeps;
+  readonly #configMap: Informer<unknown>;
+  readonly #loop: Loop;
+  #status: MarkPodsStatus = "false";
+  /** The watches that the marker needs. Empty unless the status is "true". */
+  #watches: readonly Informer<unknown>[] = [];
+  /** Exists once those watches have synced. */
+  #marker: PodMarker | undefined;
+
+  constructor(deps: MarkPodsDeps) {
+    this.#deps = deps;
+    this.#loop = createLoop({ ...deps, name: "mark-pods-setting", concurrency: 1, reconcile: () => this.#reconcile() });
+    const options = {
+      path: apiPath("v1", "configmaps", { namespace: deps.namespace }),
+      query: { fieldSelector: `metadata.name=${MARK_PODS_CONFIG_MAP}` },
+      // The manifests of earlier versions lack the permission.
+      isOptional: true,
+      parse: parseMeta,
+      onChange: () => this.#loop.add("setting"),
+      onSynced: () => {},
+    };
+    this.#configMap = createInformer(deps.api, options, deps);
+  }
+
+  get status(): MarkPodsStatus {
+    return this.#status;
+  }
+
+  get informers(): readonly Informer<unknown>[] {
+    return [this.#configMap, ...this.#watches];
+  }
+
+  /** Call it once the caches in the dependencies have synced. */
+  start(): void {
+    this.#configMap.start();
+    this.#loop.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#configMap.stop();
+    await this.#loop.stop();
+    await this.#stopMarking();
+  }
+
+  /** `gonePeers` is undefined if the Lease was deleted. */
+  onSpeakerLease(node: string, gonePeers: readonly string[] | undefined, isRenewal: boolean): void {
+    if (isRenewal) this.#marker?.onRenewal(node);
+    if (isRenewal || gonePeers === undefined) this.#marker?.onReport(node, gonePeers ?? []);
+  }
+
+  async #reconcile(): Promise<Outcome> {
+    const { api, log } = this.#deps;
+    const isOn = this.#configMap.list().length > 0;
+    const [problem] = isOn ? await checkPermissions(api, PERMISSIONS) : [];
+    const status = problem === undefined ? (`${isOn}` as const) : "forbidden";
+    if (status !== this.#status) {
+      this.#status = status;
+      if (problem === undefined) log.info({}, `markPodsNotReady is ${isOn ? "on" : "off"}`);
+      else log.warn({ problem }, "markPodsNotReady lacks a permission: apply deploy/optional/mark-pods-not-ready.yaml");
+      if (status === "true") this.#startMarking();
+      else await this.#stopMarking();
+    }
+    return isOn ? { type: "requeue", afterMs: status === "true" ? RECHECK_ALLOWED_MS : RECHECK_FORBIDDEN_MS } : DONE;
+  }
+
+  #startMarking(): void {
+    const deps = this.#deps;
+    const kubeletRenewals = new LeaseTracker();
+    const onSynced = (): void => {
+      if (slices.synced && kubeletLeases.synced) this.#marker = new PodMarker({ ...deps, slices, kubeletRenewals });
+    };
+    const onKubeletLease = (key: string): void => {
+      const node = key.slice(key.indexOf("/") + 1);
+      if (kubeletRenewals.observe(node, kubeletLeases.get(key), deps.clock.monotonicMs()))
+        this.#marker?.onRenewal(node);
+    };
+    const leaseOptions = { path: kubeletLeasePath(), parse: parseRenewal, onChange: onKubeletLease, onSynced };
+    const kubeletLeases = createInformer(deps.api, leaseOptions, deps);
+    const sliceOptions = {
+      path: apiPath("discovery.k8s.io/v1", "endpointslices"),
+      query: { labelSelector: SERVICE_NAME_LABEL },
+      parse: parsePodSlice,
+      onChange: () => {},
+      onSynced,
+    };
+    const slices = createInformer(deps.api, sliceOptions, deps);
+    this.#watches = [kubeletLeases, slices];
+    for (const watch of this.#watches) watch.start();
+  }
+
+  async #stopMarking(): Promise<void> {
+    for (const watch of this.#watches) watch.stop();
+    this.#watches = [];
+    await this.#marker?.stop();
+    this.#marker = undefined;
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Collects the warnings that `kubectl describe svc` should show for as long as they apply, which can be longer than the
+ * one-hour lifetime of an event. Each becomes a "reminder": a warning with the time at which its event is next due.
+ *
+ * A speaker is Berth's agent on each node. It announces addresses and reports problems in the conditions of each
+ * address's VirtualIP object.
+ */
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
+import type { Service } from "../../lib/model/service.ts";
+import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
+import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
+import { addressWarning } from "../ipam/assignment/address-warnings.ts";
+import type { PlanContext } from "../ipam/assignment/context.ts";
+import type { Notice, Plan } from "../ipam/assignment/effects.ts";
+import { findSplitKeys } from "../ipam/assignment/split-keys.ts";
+import { describeUnknownAnnotations } from "../ipam/rules/unknown-annotations.ts";
+import { REMINDER_INTERVAL_MS, type Reminder } from "./reminders.ts";
+
+/**
+ * The speaker emits an event when an address stops being announced. The controller repeats that event after 58 minutes,
+ * shortly before it expires.
+ */
+const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
+/**
+ * Every new Service briefly has one of the TRANSIENT_REASONS, so speakers emit no event for them. The controller
+ * reports them only if they last this long. The last three come from the controller, for addresses that use only BGP.
+ */
+const TRANSIENT_GRACE_MS = 300_000;
+const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint", "NoPeer", "NoSession", "NoRoute"]);
+
+/**
+ * The reminders for a Service that Berth manages. `plan` has the API writes and warnings that the current reconcile
+ * decided on. If the Service is still pending, one reminder says why. The others come from unknown annotations and from
+ * the plan's `notices`, which are warnings that do not prevent an assignment.
+ */
+export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
+  const unknownAnnotations = describeUnknownAnnotations(service);
+  // NotShared means that the Service asked to share an address but got its own. That event was already emitted when the
+  // address was assigned, so the reminder is not due yet.
+  const notices = (plan.notices ?? []).map((notice) => ({
+    ...notice,
+    dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
+  }));
+  const otherReminders =
+    unknownAnnotations === undefined
+      ? notices
+      : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
+  if (!plan.isPending) return otherReminders;
+  const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
+  // The "prior note" is a suffix of the condition's message that lists addresses from a previous load balancer.
+  const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
+  const reason = written?.reason ?? existing?.reason ?? "Assigned";
+  if (reason === "Assigned") return otherReminders;
+  const warned = plan.effects.find((effect) => effect.type === "warn" && effect.reason === reason);
+  if (warned?.type === "warn")
+    return [{ ...truncateNotice(warned), dueMs: nowMs + REMINDER_INTERVAL_MS }, ...otherReminders];
+  // The plan sends no event for the problem. A previous leader's event may be about to expire, so the reminder is due
+  // now.
+  return existing === undefined ? otherReminders : [{ ...truncateNotice(existing), dueMs: nowMs }, ...otherReminders];
+}
+
+/**
+ * The reminders about why an address is not announced, or which other host uses it. `wallMs` is `nowMs` as Unix time.
+ */
+export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, wallMs: number): readonly Reminder[] {
+  return vip.conditions.filter(isProblemCondition).map((condition) => {
+    const sinceMs = Date.parse(condition.lastTransitionTime);
+    const ageMs = Number.isNaN(sinceMs) ? 0 : Math.max(0, wallMs - sinceMs);
+    const remainingMs =
+      (TRANSIENT_REASONS.has(condition.reason) ? TRANSIENT_GRACE_MS : SPEAKER_EVENT_REPEAT_MS) - ageMs;
+    return { ...truncateNotice(condition), dueMs: nowMs + Math.max(0, remainingMs) };
+  });
+}
+
+/**
+ * The reminders about assigned addresses, by VirtualIP name. They depend on many objects, so the controller recomputes
+ * them periodically instead of on each change.
+ */
+export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
+  // Services with the same sharing key annotation ask to share one address. The key is "split" if they ended up on
+  // several addresses. `hasNotSharedEvent` means that the reconcile of one of those Services already warns about the
+  // split.
+  const splits = findSplitKeys(context);
+  const reminders = new Map<string, readonly Reminder[]>();
+  for (const [name, vip] of context.allocations.vips) {
+    const split = splits.get(name);
+    const notShared = split?.hasNotSharedEvent === false ? { reason: "NotShared", message: split.message } : undefined;
+    // `addressWarning` applies if the address is no longer in its pool, or if the cluster itself uses it.
+    const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
+    if (warnings.length > 0)
+      reminders.set(
+        name,
+        warnings.map((warning) => ({ ...truncateNotice(warning), dueMs: nowMs })),
+      );
+  }
+  return reminders;
+}
+
+/**
+ * The reminder that every address gets while no speaker is running. Nothing updates the VirtualIP's conditions then, so
+ * they may be wrong.
+ */
+export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
+  const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;
+  return { reason: "NoSpeaker", message, dueMs: nowMs };
+}
+
+function truncateNotice({ reason, message }: Notice): Notice {
+  // Truncate as for an event, so that messages that differ only after the limit count as the same.
+  return { reason, message: truncateToBytes(message, NOTE_MAX_BYTES) };
+}

@@ -1,0 +1,54 @@
+/**
+ * Warnings about an address that stays assigned to its Service despite a problem. Events and the CLI commands `kubectl
+ * berth explain` and `doctor` use the same texts. To "renumber" is to give a Service a different address.
+ */
+import { isProblemCondition } from "../../../lib/model/conditions.ts";
+import type { Condition } from "../../../lib/model/meta.ts";
+import { serviceKey } from "../../../lib/model/service.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { clusterUseOf } from "../allocation/allocator.ts";
+import { familyOfVipName, ipOfVipName } from "../allocation/vips.ts";
+import { isMovingToOtherPool, isOutsidePool } from "../rules/pool-source.ts";
+import { RENUMBER_ANNOTATION, requestsSpecificAddress } from "../rules/requests.ts";
+import type { PlanContext } from "./context.ts";
+import type { Notice } from "./effects.ts";
+
+/** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */
+export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
+  const { allocations, pools, serviceOf = () => undefined } = context;
+  // No warning is needed if the next reconcile will reassign the VirtualIP, with the same address, to another pool.
+  if (vip.services.length === 0 || !isOutsidePool(vip, context) || isMovingToOtherPool(vip, serviceOf, allocations))
+    return undefined;
+  const deleted = pools.has(vip.pool) ? "" : ", which was deleted";
+  const remedy = remedyFor(vip, context, `run kubectl berth renumber ${vip.pool}`);
+  return {
+    reason: "AddressOutsidePool",
+    message: `${vip.address} is no longer in IPPool "${vip.pool}"${deleted}: ${remedy}`,
+  };
+}
+
+/** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example as a ClusterIP. */
+export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
+  const clusterUse = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
+  if (clusterUse === undefined) return outsidePoolWarning(vip, context);
+  const remedy = remedyFor(vip, context, `annotate the Service with ${RENUMBER_ANNOTATION}`);
+  return { reason: "ReservedAddressInUse", message: `${vip.address} is ${clusterUse}: ${remedy}` };
+}
+
+/**
+ * The problem conditions that the speakers (Berth's agents on the nodes) have set on the VirtualIP. Omits NoInterface
+ * for an address that is no longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would
+ * not help.
+ */
+export function problemsReportedBySpeakers(vip: VirtualIP, context: PlanContext): readonly Condition[] {
+  const isMisleading = ({ reason }: Condition) =>
+    reason === "NoInterface" && outsidePoolWarning(vip, context) !== undefined;
+  return vip.conditions.filter((condition) => isProblemCondition(condition) && !isMisleading(condition));
+}
+
+function remedyFor(vip: VirtualIP, { serviceOf }: PlanContext, howToRenumber: string): string {
+  const services = vip.services.flatMap((entry) => serviceOf?.(serviceKey(entry)) ?? []);
+  const requester = services.find((service) => requestsSpecificAddress(service, familyOfVipName(vip.meta.name)));
+  if (requester === undefined) return `to get a new address, ${howToRenumber}`;
+  return `${serviceKey(requester.meta)} requests this address explicitly. Change the request, or remove it and ${howToRenumber}`;
+}

@@ -1,0 +1,380 @@
+/**
+ * Plans the writes ("effects") for one Service from a snapshot of the cluster. Each allocated address has a VirtualIP
+ * object that lists its Services. To assign an address, a plan writes the VirtualIP first and the Service's status
+ * second. To release one, it clears the status first. The status therefore never shows an address that the Service does
+ * not own. If a reconcile is interrupted after any effect, the next one completes the work, even in another process.
+ *
+ * To "publish" an address is to write it to the Service's status, where it also counts as that Service's "claim".
+ * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
+ * fully met.
+ */
+import { formatIp, type Ip, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import { LB_CLASS, SERVICE_FINALIZER } from "../../../lib/model/meta.ts";
+import { type Ingress, type Service, serviceKey } from "../../../lib/model/service.ts";
+import { truncateToBytes } from "../../../lib/model/text.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Result } from "../../../lib/runtime/result.ts";
+import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import {
+  MAX_PROBLEM_BYTES,
+  priorEntries,
+  priorIps,
+  withoutPriorNote,
+  withPriorNote,
+} from "../allocation/prior-status.ts";
+import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../allocation/published.ts";
+import { POOL_SETTLE_MS } from "../pools/pool-settling.ts";
+import { resolvePool } from "../rules/pool-source.ts";
+import { evaluateConflict } from "../rules/quarantine.ts";
+import { type AddressRequest, parseRequest, sharingKeyOf } from "../rules/requests.ts";
+import { canShareWith } from "../rules/sharing.ts";
+import type { PlanContext } from "./context.ts";
+import {
+  detectSharingConflict,
+  type FamilyDecision,
+  findServiceEntry,
+  fulfilledRenumber,
+  isDeleting,
+  isVipBeingCreatedByOther,
+  ownVips,
+} from "./current-address.ts";
+import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
+import { decideFamilies, keepCurrentAddresses } from "./families.ts";
+import {
+  externalIpNotices,
+  lostAddressWarnings,
+  notSharedNotices,
+  notSharedWarnings,
+  planQuarantine,
+  planVipWrite,
+  removeServiceFromVips,
+  removeServiceOrDeleteVip,
+} from "./vip-effects.ts";
+
+export interface PlanInput {
+  /** The Service's `namespace/name`. */
+  readonly key: string;
+  readonly service: Service | undefined;
+  readonly context: PlanContext;
+  /** Whether Berth manages Services that have no loadBalancerClass. */
+  readonly classLess: boolean;
+  /**
+   * Unix time in milliseconds. Used to compute the end of a quarantine, during which an address is withheld because a
+   * host outside the cluster uses it.
+   */
+  readonly wallMs: number;
+  /** Whether a pool that contains this address may be about to arrive. If absent, none is expected. */
+  readonly mayGetPool?: (ip: Ip) => boolean;
+}
+
+/**
+ * Besides the effects, a plan has an `outcome`. "released" means that the Service gives up its addresses, and
+ * "not-ours" that Berth does not manage the Service and has nothing to clean up.
+ */
+export function planService(input: PlanInput): Plan {
+  const { service } = input;
+  const stale = staleVips(input);
+  if (service === undefined) {
+    const effects = withConfirmation(stale.flatMap((vip) => removeServiceOrDeleteVip(vip, input.key, input.context)));
+    return { effects, outcome: "released", isPending: false };
+  }
+  if (!isManagedByBerth(service, input.classLess)) return planRelease(service, stale, input);
+  return planAssignment(service, stale, input);
+}
+
+/**
+ * Whether the plan only restores what another program overwrote: it assigns nothing new and leaves Berth's condition
+ * unchanged. The condition may report a problem, since the status of a pending Service can be overwritten too.
+ */
+export function isStatusRepair(service: Service, plan: Plan): boolean {
+  if (!hasBerthCondition(service) || plan.outcome === "released" || plan.outcome === "not-ours") return false;
+  const changesCondition = plan.effects.some(
+    (effect) => effect.type === "write-service" && effect.condition !== undefined,
+  );
+  return !changesCondition && !plan.effects.some((effect) => effect.type === "create-vip");
+}
+
+/**
+ * True for a LoadBalancer Service with Berth's class, or with no class if `classLess` is set. False once it is being
+ * deleted, even if a finalizer still holds it.
+ */
+export function isManagedByBerth(service: Service, classLess: boolean): boolean {
+  if (service.type !== "LoadBalancer" || isDeleting(service)) return false;
+  return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
+}
+
+/** VirtualIPs that still list a deleted Service of this name, recognised by its uid. */
+function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
+  const uid = service?.meta.uid;
+  return vipsOfService(context.allocations, key).filter(
+    (vip) => !isDeleting(vip) && !vip.services.some((entry) => serviceKey(entry) === key && entry.uid === uid),
+  );
+}
+
+function planAssignment(service: Service, stale: readonly VirtualIP[], input: PlanInput): Plan {
+  const { context, wallMs } = input;
+  const request = parseRequest(service);
+  // If another Service with the same sharing key is being assigned an address, wait: this one may be able to join it.
+  const sharingKey = sharingKeyOf(service) ?? "";
+  const joinsSoon =
+    sharingKey !== "" && isSharedAddressBeingCreated(context.allocations, sharingKey, serviceKey(service.meta));
+  if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
+    return { effects: [], outcome: "not-assigned", isPending: true };
+  }
+  // There is one decision per IP family: "keep" the Service's VirtualIP, "create" one, "join" an existing one, or
+  // assign no address ("none"). "await" waits for a VirtualIP that is being deleted, to recreate it afterwards.
+  const decisions = request.ok
+    ? decideFamilies(context, service, request.value)
+    : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
+  const waiting = planWaitForPool(service, decisions, input);
+  if (waiting !== undefined) return waiting;
+  const validRequest = request.ok ? request.value : undefined;
+  const ingress = decisions.flatMap((decision) => (decision.type === "none" ? [] : [ingressOf(formatIp(decision.ip))]));
+  const kept = new Set(
+    decisions.map((decision) => (decision.type === "keep" || decision.type === "join" ? decision.vip.meta.name : "")),
+  );
+  const surplus = ownVips(context, service).filter((vip) => !isDeleting(vip) && !kept.has(vip.meta.name));
+  const condition = conditionOf(decisions, service, validRequest, context);
+  const write = planStatusWrite(service, ingress, condition, context);
+  const leftover = [...surplus, ...stale].filter((vip) => !kept.has(vip.meta.name));
+  // An address that turns out to be used by a host outside the cluster may have to be quarantined.
+  const toQuarantine = leftover.filter((vip) => evaluateConflict(context.allocations, vip) === "quarantine");
+  const key = serviceKey(service.meta);
+  const removals = [
+    ...removeServiceFromVips(
+      leftover.filter((vip) => !toQuarantine.includes(vip)),
+      key,
+    ),
+    ...toQuarantine.flatMap((vip) => planQuarantine(vip, key, context, wallMs)),
+  ];
+  // The "prior note" is a suffix of the condition's message that lists addresses left by another load balancer.
+  const warn = condition.reason !== "Assigned" && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
+  const effects: Effect[] = [
+    ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
+    ...(write === undefined ? [] : [write]),
+    ...(write === undefined ? withConfirmation(removals) : removals),
+    ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
+    /** "Not shared" means that the Service has a sharing key but could not join another Service's address. */
+    ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),
+    ...lostAddressWarnings(decisions, service, sharingKey, context),
+  ];
+  const isPending = decisions.some((decision) => decision.problem !== undefined || decision.type === "await");
+  const outcome = outcomeOf(condition);
+  // Notices warn about lasting behaviour that is intended but may surprise the user.
+  const notices = request.ok
+    ? [
+        ...notSharedNotices(decisions, service, request.value, context),
+        ...externalIpNotices(service, request.value, context),
+      ]
+    : [];
+  if (!isPending) return { effects, outcome, isPending, ...(notices.length === 0 ? {} : { notices }) };
+  const requestedVips = [...(validRequest?.ips.values() ?? [])].map(virtualIpName);
+  return {
+    effects,
+    outcome,
+    isPending,
+    requestFingerprint: fingerprintRequest(service, request, decisions),
+    requestedVips,
+  };
+}
+
+/**
+ * Leaves a Service untouched while the decisions would drop an address that another load balancer assigned, and a pool
+ * with that address may still arrive. The other IP family waits too, since publishing it would drop the address as well.
+ */
+function planWaitForPool(
+  service: Service,
+  decisions: readonly FamilyDecision[],
+  { context, mayGetPool }: PlanInput,
+): Plan | undefined {
+  if (decisions.every(({ type }) => type === "none") || ownVips(context, service).length > 0) return undefined;
+  const prior = priorIps(service);
+  const replaced = decisions
+    .filter((decision) => decision.type === "none" || !prior.some((ip) => sameIp(ip, decision.ip)))
+    .flatMap(({ family }) => prior.filter((ip) => ip.family === family));
+  const awaited = replaced.find((ip) => poolOf(context.allocations.allocator, ip) === undefined && mayGetPool?.(ip));
+  if (awaited === undefined) return undefined;
+  const message = `Another load balancer assigned ${formatIp(awaited)}, which is in no IPPool. Add it to one, or the Service loses it once no IPPool has changed for ${POOL_SETTLE_MS / 1000} s`;
+  return { effects: [], outcome: "not-assigned", isPending: true, notices: [{ reason: "AddressNotInPool", message }] };
+}
+
+/**
+ * Serialises everything that decides whether the Service can get an address, so that pending Services with identical
+ * requests can be retried as a group. Returns "" if the outcome is specific to this Service.
+ */
+function fingerprintRequest(
+  service: Service,
+  request: Result<AddressRequest>,
+  decisions: readonly FamilyDecision[],
+): string {
+  const hasAnyAddress =
+    decisions.some((decision) => decision.type !== "none") || service.ingress.length > 0 || isPublished(service);
+  if (hasAnyAddress || !request.ok || request.value.ips.size > 0 || request.value.sharingKey !== "") return "";
+  const { meta, ipFamilies, ipFamilyPolicy } = service;
+  return JSON.stringify([meta.namespace, meta.labels, ipFamilies, ipFamilyPolicy, request.value.pools ?? null]);
+}
+
+function outcomeOf(condition: DesiredCondition): ReconcileOutcome {
+  if (condition.status === "False") return "not-assigned";
+  return condition.reason === "Assigned" ? "assigned" : "partly-assigned";
+}
+
+/**
+ * The single patch that publishes both the addresses and the condition. Undefined if both are up to date. If Berth has
+ * no address for the Service, ingress entries from an earlier load balancer may stay. The condition's message then
+ * lists them.
+ */
+function planStatusWrite(
+  service: Service,
+  ingress: readonly Ingress[],
+  condition: DesiredCondition,
+  context: PlanContext,
+): ServiceWrite | undefined {
+  const wanted = ingress.length > 0 ? ingress : ingressWithoutAddress(service, context);
+  const conditionWithNote = ingress.length > 0 ? condition : withPriorNote(condition, wanted);
+  const write: ServiceWrite = {
+    type: "write-service",
+    ingress: sameIngress(service.ingress, wanted) ? undefined : wanted,
+    removeFinalizer: hasOldFinalizer(service),
+    condition: isConditionUpToDate(service.conditions, conditionWithNote) ? undefined : conditionWithNote,
+  };
+  return isEmptyWrite(write) ? undefined : write;
+}
+
+/**
+ * The ingress entries to keep for a Service that Berth has no address for. Entries that Berth published, or that
+ * appeared while the Service was pending, are removed. Entries that another load balancer wrote before Berth managed
+ * the Service stay, unless the address has another owner. If there is no IPPool at all, that load balancer is
+ * presumably still in charge, so the entries that it added later stay too.
+ */
+function ingressWithoutAddress(service: Service, context: PlanContext): readonly Ingress[] {
+  if (isPublished(service)) return [];
+  const found = context.pools.size === 0 ? service.ingress : priorEntries(service);
+  return found.filter((entry) => {
+    const ip = parseIp(entry.ip);
+    if (!ip.ok) return true;
+    const owner = ownerOf(context.allocations, ip.value);
+    // The owner is "creating" if the address has been assigned but its VirtualIP does not exist yet.
+    if (owner.type !== "claim" || owner.claim.uid === service.meta.uid)
+      return owner.type !== "vip" && owner.type !== "creating";
+    return canShareWith(context, service, sharingKeyOf(service) ?? "", owner.claim.key, ip.value);
+  });
+}
+
+/**
+ * The ingress entries that Berth did not write. A Service that has moved to another load balancer may already have
+ * entries from it. An entry is Berth's if its address is in the message of Berth's condition or belongs to one of the
+ * Service's VirtualIPs.
+ */
+function ingressOfOthers(service: Service, context: PlanContext): readonly Ingress[] {
+  const own = new Set([...publishedIps(service).map(formatIp), ...ownVips(context, service).map((vip) => vip.address)]);
+  return service.ingress.filter(({ ip }) => !own.has(ip));
+}
+
+/**
+ * Removes everything that Berth wrote for a Service that it does not manage. The condition and the finalizer are
+ * removed last.
+ */
+function planRelease(service: Service, stale: readonly VirtualIP[], { key, context }: PlanInput): Plan {
+  const own = ownVips(context, service).filter((vip) => !isDeleting(vip));
+  if (!hasBerthCondition(service) && own.length === 0) {
+    const effects = withConfirmation(removeServiceFromVips(stale, key));
+    return { effects, outcome: effects.length > 0 ? "released" : "not-ours", isPending: false };
+  }
+  const remaining = ingressOfOthers(service, context);
+  const mustClear = remaining.length < service.ingress.length;
+  const removals = removeServiceFromVips([...own, ...stale], key);
+  const clearIngress: ServiceWrite = {
+    type: "write-service",
+    ingress: remaining,
+    removeFinalizer: false,
+    condition: undefined,
+  };
+  const removeMarkers: ServiceWrite = {
+    type: "write-service",
+    ingress: undefined,
+    removeFinalizer: service.meta.finalizers.includes(SERVICE_FINALIZER),
+    /** null removes the condition, and undefined leaves it unchanged. */
+    condition: hasBerthCondition(service) ? null : undefined,
+  };
+  const effects = [
+    ...(mustClear ? [clearIngress, ...removals] : withConfirmation(removals)),
+    ...(isEmptyWrite(removeMarkers) ? [] : [removeMarkers]),
+  ];
+  return { effects, outcome: "released", isPending: false };
+}
+
+/**
+ * Berth writes its condition in the same patch as its addresses, so the condition shows that Berth wrote the status.
+ */
+function hasBerthCondition(service: Service): boolean {
+  return findCondition(service.conditions, ASSIGNED_CONDITION) !== undefined;
+}
+
+/**
+ * Whether the Service has the finalizer that an earlier version of Berth added. Other load balancers use the same
+ * finalizer, so it is Berth's only if the Service has Berth's condition.
+ */
+function hasOldFinalizer(service: Service): boolean {
+  return hasBerthCondition(service) && service.meta.finalizers.includes(SERVICE_FINALIZER);
+}
+
+/**
+ * The problems that an address can have although it is assigned and satisfies the request:
+ * - AddressConflict: a host outside the cluster uses the address.
+ * - ProxyARP: such a host seems to reply for every address.
+ * - SharingConflict: the Services that share the address are not compatible.
+ */
+const INFORMATIONAL_REASONS: ReadonlySet<string> = new Set(["AddressConflict", "ProxyARP", "SharingConflict"]);
+
+function conditionOf(
+  decisions: readonly FamilyDecision[],
+  service: Service,
+  request: AddressRequest | undefined,
+  context: PlanContext,
+): DesiredCondition {
+  const assigned = decisions.flatMap((decision) => {
+    if (decision.type === "none") return [];
+    const vip = decision.type === "create" ? undefined : decision.vip;
+    const pool =
+      decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
+    // A user asks for a different address by changing the renumber annotation. This is the last value that Berth acted
+    // on.
+    const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
+    const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
+    return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];
+  });
+  const problems = decisions.flatMap((decision) => (decision.problem === undefined ? [] : [decision.problem]));
+  const message = formatAssignedMessage(assigned, [...new Set(problems.map((problem) => problem.message))]);
+  const type = ASSIGNED_CONDITION;
+  if (assigned.length === 0) {
+    // With RequireDualStack, a family gets OtherFamilyMissing if the other family has no address. Report the other
+    // family's problem, which is the cause.
+    const reason = problems.find((problem) => problem.reason !== "OtherFamilyMissing")?.reason ?? "BadRequest";
+    return { type, status: "False", reason, message: truncateToBytes(message, MAX_PROBLEM_BYTES) };
+  }
+  if (problems.length === 0) return { type, status: "True", reason: "Assigned", message };
+  if (decisions.some((decision) => decision.type === "none"))
+    return { type, status: "True", reason: "PartlyAssigned", message };
+  const informational = problems.find((problem) => INFORMATIONAL_REASONS.has(problem.reason));
+  return { type, status: "True", reason: informational?.reason ?? "RequestNotMet", message };
+}
+
+/** Prepends a fresh read of the Service, so that a stale cache cannot cause an address to be released. */
+function withConfirmation(effects: readonly Effect[]): readonly Effect[] {
+  return effects.length === 0 ? [] : [{ type: "confirm-service" }, ...effects];
+}
+
+function ingressOf(ip: string): Ingress {
+  return { ip, ipMode: "VIP", hostname: "" };
+}
+
+function sameIngress(left: readonly Ingress[], right: readonly Ingress[]): boolean {
+  return JSON.stringify(left) === JSON.stringify(right);
+}
+
+function isEmptyWrite(write: ServiceWrite): boolean {
+  return write.ingress === undefined && !write.removeFinalizer && write.condition === undefined;
+}

@@ -1,0 +1,67 @@
+/**
+ * Decides which pool an existing VirtualIP (the custom resource for one allocated address) belongs to, and so which L2
+ * and BGP rules it gets: on which nodes and interfaces, and to which routers, the address is announced.
+ */
+import { type BgpRules, withoutAggregates } from "../../../lib/model/bgp/rules.ts";
+import type { L2Rules } from "../../../lib/model/selector.ts";
+import type { Service } from "../../../lib/model/service.ts";
+import { serviceKey } from "../../../lib/model/service.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Allocations } from "../allocation/allocations.ts";
+import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
+import { ipOfVipName } from "../allocation/vips.ts";
+import { hasAddress, type Pools } from "../pools/pools.ts";
+import { isPoolRequestedByAny } from "./pool-rules.ts";
+
+/** The settings that a VirtualIP copies from its pool. */
+export interface InheritedPoolSettings {
+  readonly name: string;
+  readonly l2: L2Rules;
+  readonly bgp?: BgpRules | undefined;
+}
+
+/**
+ * The pool that the VirtualIP belongs to:
+ * - its current pool, if that contains the address and is not being deleted;
+ * - also its current pool if one of its Services requests that pool. Moving the VirtualIP would violate that request,
+ *   so a mere edit of the pools would force the Service onto a new address;
+ * - otherwise the pool that now contains the address, after a range was moved or a pool was renamed;
+ * - otherwise still its current pool, with the last known rules, but without BGP aggregates.
+ *
+ * `service` has the address or is about to share it. Reconciling that Service writes the returned pool into the
+ * VirtualIP. Callers must therefore check the quota and the access rules of the returned pool, not those of `vip.pool`.
+ */
+export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): InheritedPoolSettings {
+  const { allocator } = allocations;
+  // The allocator keeps each pool together with its free addresses (its "space").
+  const currentPool = findPoolSpace(allocator, vip.pool)?.pool;
+  const ip = ipOfVipName(vip.meta.name);
+  const lastKnown = { name: vip.pool, l2: vip.l2, bgp: vip.bgp };
+  if (ip === undefined) return lastKnown;
+  if (currentPool !== undefined && !currentPool.deleting && hasAddress(currentPool, ip)) return currentPool;
+  const isRequested = isPoolRequestedByAny(allocations, vip.pool, service, vip.services.map(serviceKey));
+  const containingPool = isRequested ? undefined : poolOf(allocator, ip);
+  if (containingPool !== undefined && !containingPool.deleting) return containingPool;
+  const { name, l2, bgp } = currentPool ?? lastKnown;
+  return { name, l2, bgp: withoutAggregates(bgp) };
+}
+
+/** Whether the next reconcile of one of its Services will move the VirtualIP to another pool. */
+export function isMovingToOtherPool(
+  vip: VirtualIP,
+  serviceOf: (key: string) => Service | undefined,
+  allocations: Allocations,
+): boolean {
+  return vip.services.some((entry) => {
+    const service = serviceOf(serviceKey(entry));
+    return service?.meta.uid === entry.uid && resolvePool(vip, service, allocations).name !== vip.pool;
+  });
+}
+
+/** Whether the pool that the VirtualIP names no longer has its address, or was deleted. */
+export function isOutsidePool(
+  { pool, meta }: VirtualIP,
+  { allocations, pools }: { readonly allocations: Allocations; readonly pools: Pools },
+): boolean {
+  return !pools.has(pool) || allocations.poolUsage.get(pool)?.outsidePool.has(meta.name) === true;
+}

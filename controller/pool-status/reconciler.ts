@@ -1,0 +1,111 @@
+/** Writes the status of each IPPool, at a limited rate, and updates the pool metrics. */
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
+import { API_VERSION, FIELD_MANAGER, POOL_FINALIZER } from "../../lib/model/meta.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import { removePoolFinalizer } from "../cluster/writes.ts";
+import type { Warning } from "../events/limiter.ts";
+import { countVips } from "../ipam/allocation/allocations.ts";
+import type { PlanContext } from "../ipam/assignment/context.ts";
+import { isInvalid } from "../ipam/pools/pools.ts";
+import * as metrics from "../metrics.ts";
+import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "./status.ts";
+
+export interface PoolWriterDeps {
+  readonly api: KubeApi;
+  readonly clock: Clock;
+  warn(warning: Warning): void;
+}
+
+export class PoolWriter {
+  readonly #deps: PoolWriterDeps;
+  /** When each pool's status was last written. This and the sets below are bounded by the number of pools. */
+  readonly #lastWriteMs = new Map<string, number>();
+  /** The work queue keys of pools whose reconcile is postponed until their status may be written again. */
+  readonly #queued = new Set<string>();
+  readonly #poolsWithMetrics = new Set<string>();
+
+  constructor(deps: PoolWriterDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Whether a postponed reconcile of the pool is already scheduled. When many Services are created at once, each
+   * changes the pool's counts, and that one reconcile covers them all.
+   */
+  isQueued(key: string): boolean {
+    return this.#queued.has(key);
+  }
+
+  clear(): void {
+    this.#lastWriteMs.clear();
+    this.#queued.clear();
+    for (const pool of this.#poolsWithMetrics) this.#removePoolMetrics(pool);
+  }
+
+  /** Brings one pool's status and metrics up to date. `nowText` is the current time in RFC 3339 format. */
+  async reconcile(name: string, { allocations, pools }: PlanContext, nowText: string): Promise<Outcome> {
+    const entry = pools.get(name);
+    const now = this.#deps.clock.monotonicMs();
+    const due = nextWriteMs(this.#lastWriteMs, name);
+    if (entry !== undefined && now < due) {
+      this.#queued.add(`pool:${name}`);
+      return { type: "requeue", afterMs: due - now };
+    }
+    this.#queued.delete(`pool:${name}`);
+    // Each allocated address has one VirtualIP object ("vip"), so their count is the number of addresses in use.
+    for (const family of [4, 6] as const)
+      metrics.addressesInUse.set({ family: `IPv${family}` }, countVips(allocations, family));
+    metrics.poolsInvalid.set({}, [...pools.values()].filter(isInvalid).length);
+    if (entry === undefined) {
+      this.#removePoolMetrics(name);
+      this.#lastWriteMs.delete(name);
+      return DONE;
+    }
+    const hasOldFinalizer = entry.pool.meta.finalizers.includes(POOL_FINALIZER);
+    // `apply` is the body for a server-side apply of the status, or undefined if the status is up to date.
+    const { status, apply, warning } = planPoolStatus(entry, allocations, nowText);
+    this.#setPoolMetrics(name, status, allocations.poolUsage.get(name)?.quarantined.size ?? 0);
+    if (!hasOldFinalizer && apply === undefined) return DONE;
+    this.#lastWriteMs.set(name, now);
+    if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
+    // Earlier versions of Berth put a finalizer on each pool. Removing it may have completed the pool's deletion, so do
+    // not write the status now. The removal causes a watch event, and so another reconcile.
+    if (apply === undefined || hasOldFinalizer) return DONE;
+    const path = apiPath(API_VERSION, "ippools", { name, subresource: "status" });
+    await this.#deps.api.patch(path, "apply", apply, { query: { fieldManager: FIELD_MANAGER, force: "true" } });
+    if (warning !== undefined) {
+      const { reason, message } = warning;
+      const { meta } = entry.pool;
+      // The events API requires an `action`: what Berth was doing when it found the problem.
+      this.#deps.warn({ kind: "IPPool", apiVersion: API_VERSION, meta, reason, action: "ReadPool", message });
+    }
+    return DONE;
+  }
+
+  /** `quarantined` counts the addresses that are withheld for a time because a host outside the cluster used them. */
+  #setPoolMetrics(pool: string, status: IPPoolStatus, quarantined: number): void {
+    this.#poolsWithMetrics.add(pool);
+    metrics.quarantined.set({ pool }, quarantined);
+    metrics.poolAddresses.set({ pool, family: "IPv4" }, status.totalIPv4);
+    metrics.poolAddresses.set({ pool, family: "IPv6" }, status.totalIPv6);
+    metrics.poolAddressesInUse.set({ pool, family: "IPv4" }, status.assignedIPv4);
+    metrics.poolAddressesInUse.set({ pool, family: "IPv6" }, status.assignedIPv6);
+  }
+
+  #removePoolMetrics(pool: string): void {
+    this.#poolsWithMetrics.delete(pool);
+    metrics.quarantined.remove({ pool });
+    for (const family of ["IPv4", "IPv6"]) {
+      metrics.poolAddresses.remove({ pool, family });
+      metrics.poolAddressesInUse.remove({ pool, family });
+    }
+  }
+}
+
+/** The earliest time at which the pool's status may be written again. */
+function nextWriteMs(times: ReadonlyMap<string, number>, name: string): number {
+  return (times.get(name) ?? Number.NEGATIVE_INFINITY) + MIN_STATUS_INTERVAL_MS;
+}

@@ -1,0 +1,73 @@
+/**
+ * Decides when a VirtualIP (the custom resource for one allocated address) without Services may be deleted. The node
+ * that announces the address is its holder. Deletion waits until the holder has stopped announcing, and no other
+ * Service gets the address in the meantime. The holder counts as stopped if any of these is true:
+ * - `status.holder` names no node;
+ * - the Lease of the holder's speaker (Berth's agent on that node) has expired;
+ * - the holder's Node is gone.
+ *
+ * Deletion also waits until no speaker with an unexpired Lease reports a BGP route to the address.
+ *
+ * A user who deletes a VirtualIP directly skips this wait. That is normally harmless, since its Service keeps the
+ * address. But if the Service is deleted at the same time, another Service may get the address while a speaker that is
+ * cut off from the API server still announces it.
+ */
+
+import { VIRTUAL_IP_FINALIZER } from "../../lib/model/meta.ts";
+import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
+import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { isBeingReleased } from "../ipam/allocation/vips.ts";
+
+/** How often to check a holder that blocks a deletion. */
+export const HOLDER_CHECK_MS = 2_000;
+/**
+ * If two reads of a Lease are further apart than this, an unchanged Lease does not show that the speaker is dead. The
+ * API server may have been down in between, and no Lease can be renewed then.
+ */
+const MAX_READ_GAP_MS = 5_000;
+
+/** Summarises successive reads of one speaker's Lease. Times are monotonic milliseconds. */
+export interface LeaseReads {
+  /** The later of the last renewal and the start of the reads, which restart after a gap of over MAX_READ_GAP_MS. */
+  readonly sinceMs: number;
+  /** When the Lease was last read. */
+  readonly lastMs: number;
+}
+
+export function recordLeaseRead(before: LeaseReads | undefined, renewedMs: number, now: number): LeaseReads {
+  const isContinuous = before !== undefined && now - before.lastMs <= MAX_READ_GAP_MS;
+  return { sinceMs: isContinuous ? Math.max(before.sinceMs, renewedMs) : now, lastMs: now };
+}
+
+export function isExpired(reads: LeaseReads): boolean {
+  return reads.lastMs - reads.sinceMs >= LEASE_EXPIRY_MS;
+}
+
+export type ReleaseDecision =
+  /** In use, or being deleted and waiting only for another program's finalizer. */
+  | { readonly type: "stays" }
+  /** The VirtualIP has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
+  | { readonly type: "remove-finalizer" }
+  /** The address is withheld because a host outside the cluster uses it. It is released when the quarantine ends. */
+  | { readonly type: "quarantined"; readonly quarantine: Quarantine }
+  /**
+   * The VirtualIP has no Services left, or is being deleted. It may be removed once its holder has stopped announcing.
+   */
+  | { readonly type: "released" };
+
+export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
+  const { meta, services, quarantine } = vip;
+  const hasOldFinalizer = meta.finalizers.includes(VIRTUAL_IP_FINALIZER);
+  if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "released" : "stays" };
+  if (isBeingReleased(vip)) return { type: "released" };
+  if (hasOldFinalizer) return { type: "remove-finalizer" };
+  return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
+}
+
+/** The result of reading a holder's Node and Lease. */
+export type HolderStatus = "node-gone" | "lease-expired" | "holding";
+
+export function evaluateHolder(nodeExists: boolean, reads: LeaseReads | undefined): HolderStatus {
+  if (!nodeExists) return "node-gone";
+  return reads !== undefined && isExpired(reads) ? "lease-expired" : "holding";
+}
