@@ -4,7 +4,7 @@
  * are the Leases of Berth's per-node pods.
  */
 
-import { buildPlanContext } from "../../controller/cluster/cluster-state.ts";
+import { buildPlanContext } from "../../controller/ipam/context.ts";
 import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
 import type { LeaseView } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";

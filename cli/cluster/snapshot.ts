@@ -4,7 +4,7 @@
  */
 
 import { vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
-import { isManagedByBerth } from "../../controller/ipam/assignment/plan.ts";
+import { isManagedByBerth } from "../../controller/ipam/rules/requests.ts";
 import { type ClusterView, hasSpeakerLeaseExpired } from "../../controller/view/view.ts";
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import { FIELD_MANAGER } from "../../lib/model/meta.ts";

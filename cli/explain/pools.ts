@@ -1,7 +1,7 @@
 /** Explains which pools could allocate an address to a Service, and why the others cannot. */
 import { findPoolSpace } from "../../controller/ipam/allocation/allocator.ts";
-import type { PlanContext } from "../../controller/ipam/assignment/context.ts";
 import { describeInvalidPool } from "../../controller/ipam/assignment/problems.ts";
+import type { PlanContext } from "../../controller/ipam/context.ts";
 import { size } from "../../controller/ipam/pools/interval-set.ts";
 import { quotaProblem, ruleProblem } from "../../controller/ipam/rules/pool-rules.ts";
 import {

@@ -2,48 +2,32 @@
  * Keeps the allocation state and the pools up to date from the caches and the controller's own writes, and enqueues the
  * objects that each change affects.
  */
-import { type Ip, parseIp } from "../../lib/address/ip.ts";
-import type { Cache } from "../../lib/kube/informer.ts";
-import type { IPPool } from "../../lib/model/ip-pool.ts";
-import type { Namespace } from "../../lib/model/namespace.ts";
+
+import { parseIp } from "../../lib/address/ip.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { ServiceCidr } from "../../lib/model/service.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { type RawNodeNetworks, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import {
   type Allocations,
   createAllocations,
-  setPools,
   setRequests,
   setService,
-  setSharer,
   setVip,
   vipsOfService,
 } from "../ipam/allocation/allocations.ts";
 import { poolOf } from "../ipam/allocation/allocator.ts";
 import { ipOfVipName, knownForeignMac } from "../ipam/allocation/vips.ts";
-import type { PlanContext } from "../ipam/assignment/context.ts";
-import { isManagedByBerth } from "../ipam/assignment/plan.ts";
-import { clusterRanges, reservedClusterIps } from "../ipam/pools/cluster-ranges.ts";
-import { activePools, type PoolEntry, type Pools, setPool } from "../ipam/pools/pools.ts";
-import { type ReservedAddressCaches, ReservedAddressSource } from "../ipam/pools/reserved-address-source.ts";
-import { reservedExternalIps } from "../ipam/pools/reserved-addresses.ts";
-import { isProxyRuledOut, vipsToReevaluate } from "../ipam/rules/quarantine.ts";
-import { parseRequest, sharingKeyOf } from "../ipam/rules/requests.ts";
-import { sharingInfoOf } from "../ipam/rules/sharing.ts";
-import { LeaseTracker } from "../leases/tracker.ts";
+import type { Caches, PlanContext } from "../ipam/context.ts";
+import { loadAllocations, loadPools, rebuildAllocator } from "../ipam/context.ts";
+import { type PoolEntry, type Pools, setPool } from "../ipam/pools/pools.ts";
+import { ReservedAddressSource } from "../ipam/pools/reserved-address-source.ts";
+import { vipsToReevaluate } from "../ipam/rules/quarantine.ts";
+import { requestedIps } from "../ipam/rules/requests.ts";
+import { recordSharingInfo } from "../ipam/rules/sharing.ts";
+import type { LeaseTracker } from "../leases/tracker.ts";
 import { type AssumeCache, createAssumeCache } from "./assume-cache.ts";
 import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "./wake-triggers.ts";
-
-export interface Caches extends ReservedAddressCaches {
-  readonly services: Cache<Service>;
-  readonly vips: Cache<VirtualIP>;
-  readonly pools: Cache<IPPool>;
-  readonly namespaces: Cache<Namespace>;
-  /** Empty or absent where the API is unavailable. */
-  readonly serviceCidrs?: Cache<ServiceCidr>;
-}
 
 export interface ClusterStateDeps extends Caches {
   readonly renewals: LeaseTracker;
@@ -75,11 +59,6 @@ export class ClusterState {
   /** The relevant fields of each Node, Lease and Namespace as last seen, by `kind/name`. Bounded by their number. */
   readonly #fingerprints = new Map<string, string>();
 
-  /** The externalIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
-  readonly #externalIps = new Map<string, readonly string[]>();
-  /** The ClusterIPs of the Services that have any, by `namespace/name`. Bounded by the number of Services. */
-  readonly #clusterIps = new Map<string, readonly string[]>();
-
   /** `requestersOf` returns the pending Services (`namespace/name`) that request a VirtualIP's address. */
   constructor(deps: ClusterStateDeps, requestersOf: (name: string) => readonly string[]) {
     this.#deps = deps;
@@ -100,17 +79,9 @@ export class ClusterState {
 
   /** Loads the state from the caches, which must have synced, and enqueues every object. */
   load(): void {
-    const { services, vips, pools, nodes, leases, namespaces, enqueue } = this.#deps;
-    this.allocations = createAllocations();
-    const known: Pools = new Map([...this.pools].filter(([name]) => pools.get(name) !== undefined));
-    this.pools = pools.list().reduce((all, pool) => setPool(all, pool.meta.name, pool), known);
-    for (const vip of vips.list()) setVip(this.allocations, vip.meta.name, vip);
-    for (const service of services.list()) {
-      setService(this.allocations, serviceKey(service.meta), service);
-      setRequests(this.allocations, serviceKey(service.meta), requestedIps(service));
-      this.#recordSpecAddresses(serviceKey(service.meta), service);
-      this.#recordSharingInfo(serviceKey(service.meta), service);
-    }
+    const { services, vips, nodes, leases, namespaces, enqueue } = this.#deps;
+    this.pools = loadPools(this.#deps, this.pools);
+    this.allocations = loadAllocations(this.#deps, this.#reservedSource);
     for (const node of nodes.list()) this.#fingerprints.set(`node/${node.name}`, nodeFingerprint(node));
     for (const lease of leases.list())
       this.#fingerprints.set(`lease/${speakerLeaseName(lease.node)}`, leaseFingerprint(lease));
@@ -130,8 +101,6 @@ export class ClusterState {
     this.vips.clear();
     this.allocations = createAllocations();
     this.#reservedSource.reset();
-    this.#externalIps.clear();
-    this.#clusterIps.clear();
     this.#fingerprints.clear();
   }
 
@@ -244,18 +213,7 @@ export class ClusterState {
   #rebuildAllocator(): void {
     this.#isAllocatorStale = false;
     const before = vipsWithoutPool(this.allocations);
-    // Node agents probe free addresses by ARP. One unanswered probe proves that no host does proxy ARP for the pool.
-    this.allocations.poolsWithUnansweredProbe = this.#reservedSource.poolsWithUnansweredProbe();
-    const { reserved, unknownSubnets, nodeSubnets } = this.#reservedSource.read((ip) =>
-      isProxyRuledOut(this.allocations, this.pools, ip),
-    );
-    const ranges = clusterRanges(this.#deps.serviceCidrs?.list() ?? [], this.#deps.nodes.list());
-    const all = [
-      ...reservedClusterIps(this.#clusterIps, ranges),
-      ...reserved,
-      ...reservedExternalIps(this.#externalIps),
-    ];
-    setPools(this.allocations, activePools(this.pools, all, unknownSubnets, { ...ranges, nodeSubnets }));
+    rebuildAllocator(this.allocations, this.pools, this.#reservedSource);
     const after = vipsWithoutPool(this.allocations);
     for (const name of after.keys()) if (!before.has(name)) this.#enqueueServicesOf(name);
     // Enqueue the VirtualIPs whose InPool condition may change: a pool edit removed or restored their address, or the
@@ -286,12 +244,11 @@ export class ClusterState {
 
   /** Records the Service's externalIPs and ClusterIPs. True if the allocator must be rebuilt. */
   #recordSpecAddresses(key: string, service: Service | undefined): boolean {
-    const external = replaceAddresses(this.#externalIps, key, service?.externalIPs ?? []);
-    const clusterIps = replaceAddresses(this.#clusterIps, key, service?.clusterIPs ?? []).map((text) => parseIp(text));
+    const { externalIps, clusterIps } = this.#reservedSource.recordService(key, service);
     // Nearly every Service has a ClusterIP, so a changed one triggers a rebuild only if it lies inside a pool.
     return (
-      external.length > 0 ||
-      clusterIps.some((ip) => ip.ok && poolOf(this.allocations.allocator, ip.value) !== undefined)
+      externalIps.length > 0 ||
+      clusterIps.map(parseIp).some((ip) => ip.ok && poolOf(this.allocations.allocator, ip.value) !== undefined)
     );
   }
 
@@ -319,21 +276,9 @@ export class ClusterState {
    * watch would miss some changes, since a VirtualIP lists each Service's ports but not its selector.
    */
   #refreshSharer(key: string): void {
-    const service = this.services.get(key);
-    if (!this.#recordSharingInfo(key, service)) return;
+    if (!recordSharingInfo(this.allocations, key, this.services.get(key))) return;
     this.#deps.enqueue("freed");
     for (const vip of vipsOfService(this.allocations, key)) this.#enqueueServicesOf(vip.meta.name);
-  }
-
-  /**
-   * A Service whose sharing key was removed is still tracked while it shares an address. Returns true if anything
-   * changed.
-   */
-  #recordSharingInfo(key: string, service: Service | undefined): boolean {
-    const sharingKey = (service && sharingKeyOf(service)) ?? "";
-    const sharesAddress = () => vipsOfService(this.allocations, key).some((vip) => vip.services.length > 1);
-    const isRelevant = service !== undefined && (sharingKey !== "" || sharesAddress());
-    return setSharer(this.allocations, key, isRelevant ? sharingInfoOf(service, sharingKey) : undefined);
   }
 
   #refreshVip(name: string): void {
@@ -349,34 +294,6 @@ export class ClusterState {
     if (before === undefined || servicesChanged(before, vip)) this.#enqueueRequesters(name);
     for (const pool of new Set([before?.pool, vip?.pool])) if (pool !== undefined) this.#deps.enqueue(`pool:${pool}`);
   }
-}
-
-/** The planning input that a newly elected controller would build from these caches. */
-export function buildPlanContext(caches: Caches): PlanContext {
-  const renewals = new LeaseTracker();
-  for (const lease of caches.leases.list()) renewals.observe(lease.node, lease, caches.clock.monotonicMs());
-  const state = new ClusterState({ ...caches, renewals, enqueue: () => undefined }, () => []);
-  state.load();
-  return state.planContext();
-}
-
-function requestedIps(service: Service | undefined): readonly Ip[] {
-  // `true`: Services without a loadBalancerClass count as managed too.
-  if (service === undefined || !isManagedByBerth(service, true)) return [];
-  const request = parseRequest(service);
-  return request.ok ? [...request.value.ips.values()] : [];
-}
-
-/** Returns the old and new addresses if they differ, else none. */
-function replaceAddresses(
-  byService: Map<string, readonly string[]>,
-  key: string,
-  after: readonly string[],
-): readonly string[] {
-  const before = byService.get(key) ?? [];
-  if (after.length === 0) byService.delete(key);
-  else byService.set(key, after);
-  return before.join() === after.join() ? [] : [...before, ...after];
 }
 
 function nodeFingerprint({ addresses, podCIDRs }: NodeAddressList): string {

@@ -1,7 +1,7 @@
 /** Decides which pods of a dead node are marked not ready. */
 import { hasOptedOutOfMarking } from "../../lib/model/dead-nodes.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { isManagedByBerth } from "../ipam/assignment/plan.ts";
+import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import type { PodRef, PodSlice } from "./objects.ts";
 
 export interface ServiceView {

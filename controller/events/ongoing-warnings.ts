@@ -12,9 +12,9 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { addressWarning } from "../ipam/assignment/address-warnings.ts";
-import type { PlanContext } from "../ipam/assignment/context.ts";
 import type { Notice, Plan } from "../ipam/assignment/effects.ts";
 import { findSplitKeys } from "../ipam/assignment/split-keys.ts";
+import type { PlanContext } from "../ipam/context.ts";
 import { describeUnknownAnnotations } from "../ipam/rules/unknown-annotations.ts";
 import { REMINDER_INTERVAL_MS, type Reminder } from "./reminders.ts";
 

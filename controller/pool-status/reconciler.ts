@@ -8,7 +8,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { removePoolFinalizer } from "../cluster/writes.ts";
 import type { Warning } from "../events/limiter.ts";
 import { countVips } from "../ipam/allocation/allocations.ts";
-import type { PlanContext } from "../ipam/assignment/context.ts";
+import type { PlanContext } from "../ipam/context.ts";
 import { isInvalid } from "../ipam/pools/pools.ts";
 import * as metrics from "../metrics.ts";
 import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "./status.ts";

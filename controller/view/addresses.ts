@@ -6,7 +6,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
-import { isManagedByBerth } from "../ipam/assignment/plan.ts";
+import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
 

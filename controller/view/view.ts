@@ -7,7 +7,7 @@ import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import type { PlanContext } from "../ipam/assignment/context.ts";
+import type { PlanContext } from "../ipam/context.ts";
 import type { LeaderLease } from "../leader/leader.ts";
 
 /** The web UI's port, on 127.0.0.1 of each controller pod. */

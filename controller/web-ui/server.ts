@@ -12,7 +12,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { buildPlanContext } from "../cluster/cluster-state.ts";
+import { buildPlanContext } from "../ipam/context.ts";
 import type { Leader } from "../leader/leader-loop.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { findDeadNodes } from "../view/dead-nodes.ts";

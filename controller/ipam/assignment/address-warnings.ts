@@ -8,9 +8,9 @@ import { serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { clusterUseOf } from "../allocation/allocator.ts";
 import { familyOfVipName, ipOfVipName } from "../allocation/vips.ts";
+import type { PlanContext } from "../context.ts";
 import { isMovingToOtherPool, isOutsidePool } from "../rules/pool-source.ts";
 import { RENUMBER_ANNOTATION, requestsSpecificAddress } from "../rules/requests.ts";
-import type { PlanContext } from "./context.ts";
 import type { Notice } from "./effects.ts";
 
 /** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */

@@ -35,13 +35,13 @@ import {
   type PublishedAddress,
   publishedAddresses,
 } from "../allocation/published.ts";
+import type { PlanContext } from "../context.ts";
 import { findReservedAddress } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "../rules/pool-rules.ts";
 import type { InheritedPoolSettings } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 import type { Problem } from "./problems.ts";
 
 /** An address of a Service, and what must happen to its VirtualIP. */

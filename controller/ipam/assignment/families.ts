@@ -18,12 +18,12 @@ import { poolOf } from "../allocation/allocator.ts";
 import { publishedAndPriorIps } from "../allocation/prior-status.ts";
 import { formatRenumberPending } from "../allocation/published.ts";
 import { ipOfVipName } from "../allocation/vips.ts";
+import type { PlanContext } from "../context.ts";
 import type { DecidedAllocation } from "../rules/pool-rules.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { describeConflict, evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, familiesOf } from "../rules/requests.ts";
 import { describeSharingConflict, findJoinable, poolRefusal, shareRefusal } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 import {
   type CurrentAddress,
   type FamilyDecision,

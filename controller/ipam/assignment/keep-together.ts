@@ -4,9 +4,9 @@
  */
 import { formatIp, sameIp } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
+import type { PlanContext } from "../context.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import type { AddressRequest } from "../rules/requests.ts";
-import type { PlanContext } from "./context.ts";
 import { type FamilyDecision, findCurrentAddress } from "./current-address.ts";
 
 /**

@@ -8,9 +8,10 @@
  * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
  * fully met.
  */
+
 import { formatIp, type Ip, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
-import { LB_CLASS, SERVICE_FINALIZER } from "../../../lib/model/meta.ts";
+import { SERVICE_FINALIZER } from "../../../lib/model/meta.ts";
 import { type Ingress, type Service, serviceKey } from "../../../lib/model/service.ts";
 import { truncateToBytes } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -25,12 +26,12 @@ import {
   withPriorNote,
 } from "../allocation/prior-status.ts";
 import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../allocation/published.ts";
+import type { PlanContext } from "../context.ts";
 import { POOL_SETTLE_MS } from "../pools/pool-settling.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
-import { type AddressRequest, parseRequest, sharingKeyOf } from "../rules/requests.ts";
+import { type AddressRequest, isManagedByBerth, parseRequest, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 import {
   detectSharingConflict,
   type FamilyDecision,
@@ -94,15 +95,6 @@ export function isStatusRepair(service: Service, plan: Plan): boolean {
     (effect) => effect.type === "write-service" && effect.condition !== undefined,
   );
   return !changesCondition && !plan.effects.some((effect) => effect.type === "create-vip");
-}
-
-/**
- * True for a LoadBalancer Service with Berth's class, or with no class if `classLess` is set. False once it is being
- * deleted, even if a finalizer still holds it.
- */
-export function isManagedByBerth(service: Service, classLess: boolean): boolean {
-  if (service.type !== "LoadBalancer" || isDeleting(service)) return false;
-  return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
 }
 
 /** VirtualIPs that still list a deleted Service of this name, recognised by its uid. */

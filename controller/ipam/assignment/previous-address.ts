@@ -9,9 +9,9 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { ownerOf, previousVipName, vipsOfService } from "../allocation/allocations.ts";
 import { isFree, poolOf } from "../allocation/allocator.ts";
 import { ipOfVipName, isBeingReleased, knownForeignMac } from "../allocation/vips.ts";
+import type { PlanContext } from "../context.ts";
 import type { AddressRequest } from "../rules/requests.ts";
 import { poolRefusal } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 import { type CurrentAddress, isDeleting } from "./current-address.ts";
 import { explainRequestedIp } from "./problems.ts";
 

@@ -15,6 +15,7 @@ import { assertNever } from "../../../lib/runtime/errors.ts";
 import { ownerOf, vipsOfService } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { isBeingReleased } from "../allocation/vips.ts";
+import type { PlanContext } from "../context.ts";
 import { overlap, runs } from "../pools/interval-set.ts";
 import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, type PoolEntry } from "../pools/pools.ts";
@@ -22,7 +23,6 @@ import { NODE_PORT_HINT } from "../pools/reserved-addresses.ts";
 import { quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
 import { annotationName, POOL_ANNOTATIONS, parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 
 export type NoAddressReason =
   | "BadRequest"

@@ -6,10 +6,10 @@
 import type { Family } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { type Choice, chooseAddresses, isFree, type PoolSpace, poolOf } from "../allocation/allocator.ts";
+import type { PlanContext } from "../context.ts";
 import { poolOrderFor, remainingQuota } from "../rules/pool-rules.ts";
 import type { AddressRequest } from "../rules/requests.ts";
 import { canShareWith } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 import type { CurrentAddress } from "./current-address.ts";
 import { explainRequestedIp } from "./problems.ts";
 

@@ -7,9 +7,9 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
 import { findPoolSpace } from "../allocation/allocator.ts";
 import { familyOfVipName, formatServices } from "../allocation/vips.ts";
+import type { PlanContext } from "../context.ts";
 import { annotationName, IPS_ANNOTATION, IPS_ANNOTATIONS, requestedPoolsOf } from "../rules/requests.ts";
 import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 
 /** Describes two addresses whose Services have the same sharing key. */
 export interface SplitKey {

@@ -9,9 +9,9 @@ import {
   type VirtualIPService,
   type VirtualIPSpec,
 } from "../../../lib/model/virtual-ip.ts";
+import type { PlanContext } from "../context.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { effectiveSharingKey } from "../rules/sharing.ts";
-import type { PlanContext } from "./context.ts";
 
 /**
  * Builds the Service's entry in `spec.services`. A user requests a new address by changing the `berth.dev/renumber`

@@ -1,16 +1,18 @@
 /**
- * Derives the reserved addresses, which no Service is assigned, from the current and recent state of the Nodes and the
- * speakers' Leases. A speaker is Berth's agent on each node. Its Lease lists the node's addresses and subnets, and the
- * foreign hosts (hosts outside the cluster) that replied when it probed free pool addresses by ARP or NDP.
+ * Derives the reserved addresses, which no Service is assigned, from the current and recent state of the Nodes, the
+ * speakers' Leases and the Services. A Lease lists its node's addresses and subnets, and the foreign hosts that replied
+ * when the speaker probed free pool addresses.
  */
 
 import type { Ip } from "../../../lib/address/ip.ts";
-import type { IpRange } from "../../../lib/address/range.ts";
 import type { Cache } from "../../../lib/kube/informer.ts";
 import type { NodeAddressList } from "../../../lib/model/node.ts";
+import type { Service, ServiceCidr } from "../../../lib/model/service.ts";
 import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { LeaseTracker } from "../../leases/tracker.ts";
+import type { ClusterRanges } from "./cluster-ranges.ts";
+import { clusterRanges, reservedClusterIps } from "./cluster-ranges.ts";
 import {
   allReservedAddresses,
   awaitedNodes,
@@ -21,6 +23,7 @@ import {
   type ReservedAddress,
   type ReservedHistory,
   reportedSubnets,
+  reservedExternalIps,
   reservedForeignAddresses,
   type UnknownSubnets,
   updateReservedHistory,
@@ -30,6 +33,8 @@ export interface ReservedAddressCaches {
   readonly nodes: Cache<NodeAddressList>;
   /** The network annotations of the speakers' Leases, as unparsed JSON, by the Lease's `namespace/name`. */
   readonly leases: Cache<RawNodeNetworks>;
+  /** Empty or absent where the API is unavailable. */
+  readonly serviceCidrs?: Cache<ServiceCidr>;
   readonly clock: Clock;
 }
 
@@ -48,10 +53,21 @@ export class ReservedAddressSource {
   #reportingNodes: ReadonlySet<string> = new Set();
   /** The wall time at which the last `read`'s `unknownSubnets` may become outdated. */
   #unknownUntilMs = Number.POSITIVE_INFINITY;
+  /** These two are by `namespace/name`, and bounded by the number of Services. */
+  readonly #externalIps = new Map<string, readonly string[]>();
+  readonly #clusterIps = new Map<string, readonly string[]>();
 
   constructor(caches: ReservedAddressCaches, renewals: LeaseTracker) {
     this.#renewals = renewals;
     this.#caches = caches;
+  }
+
+  /** Records the Service's externalIPs and ClusterIPs. Returns the old and new addresses of each list that changed. */
+  recordService(key: string, service: Service | undefined) {
+    return {
+      externalIps: replaceAddresses(this.#externalIps, key, service?.externalIPs ?? []),
+      clusterIps: replaceAddresses(this.#clusterIps, key, service?.clusterIPs ?? []),
+    };
   }
 
   /**
@@ -62,9 +78,9 @@ export class ReservedAddressSource {
   read(isProxyArpRuledOut: (ip: Ip) => boolean): {
     readonly reserved: readonly ReservedAddress[];
     readonly unknownSubnets: UnknownSubnets | undefined;
-    readonly nodeSubnets: readonly IpRange[];
+    readonly ranges: ClusterRanges;
   } {
-    const { nodes, leases, clock } = this.#caches;
+    const { nodes, leases, serviceCidrs, clock } = this.#caches;
     const nodeExists = (node: string) => nodes.get(node) !== undefined;
     const allNodes = nodes.list();
     // A Lease can outlive its Node. Ignore the addresses and subnets in it once the Node is gone.
@@ -80,7 +96,13 @@ export class ReservedAddressSource {
     const awaited = awaitedNodes(allNodes, leases.list(), clock.wallMs());
     const unknownSubnets = findUnknownSubnets(awaited, networks);
     this.#unknownUntilMs = Math.min(...(unknownSubnets === undefined ? [] : awaited).map(({ untilMs }) => untilMs));
-    return { reserved: allReservedAddresses(this.#history), unknownSubnets, nodeSubnets: reportedSubnets(networks) };
+    const ranges = { ...clusterRanges(serviceCidrs?.list() ?? [], allNodes), nodeSubnets: reportedSubnets(networks) };
+    const all = [
+      ...reservedClusterIps(this.#clusterIps, ranges),
+      ...allReservedAddresses(this.#history),
+      ...reservedExternalIps(this.#externalIps),
+    ];
+    return { reserved: all, unknownSubnets, ranges };
   }
 
   /**
@@ -115,6 +137,8 @@ export class ReservedAddressSource {
   reset(): void {
     this.#history = EMPTY_HISTORY;
     this.#reportingNodes = new Set();
+    this.#externalIps.clear();
+    this.#clusterIps.clear();
   }
 
   #probeReports(): readonly RawNodeNetworks[] {
@@ -129,4 +153,16 @@ export class ReservedAddressSource {
     const now = this.#caches.clock.monotonicMs();
     return now - this.#renewals.renewedMs(node) < FOREIGN_HOSTS_TTL_MS;
   }
+}
+
+/** Returns the old and new addresses if they differ, else none. */
+function replaceAddresses(
+  byService: Map<string, readonly string[]>,
+  key: string,
+  after: readonly string[],
+): readonly string[] {
+  const before = byService.get(key) ?? [];
+  if (after.length === 0) byService.delete(key);
+  else byService.set(key, after);
+  return before.join() === after.join() ? [] : [...before, ...after];
 }

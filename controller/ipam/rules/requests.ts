@@ -2,9 +2,11 @@
  * Parses what a Service requests through annotations and `spec.loadBalancerIP`. MetalLB's annotations keep their
  * meaning.
  */
+
 import { checkUsable, type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../../lib/address/user-input.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
+import { LB_CLASS } from "../../../lib/model/meta.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
@@ -190,4 +192,21 @@ function parseList(source: string, text: string): Result<readonly Ip[]> {
 /** 0.0.0.0 or ::. Services migrated from kube-vip use these for "any address", which kube-vip obtains by DHCP. */
 export function isUnspecified({ value }: Ip): boolean {
   return value === 0n;
+}
+
+/**
+ * True for a LoadBalancer Service with Berth's class, or with no class if `classLess` is set. False once it is being
+ * deleted, even if a finalizer still holds it.
+ */
+export function isManagedByBerth(service: Service, classLess: boolean): boolean {
+  if (service.type !== "LoadBalancer" || service.meta.deletionTimestamp !== undefined) return false;
+  return service.loadBalancerClass === undefined ? classLess : service.loadBalancerClass === LB_CLASS;
+}
+
+/** The specific addresses that the Service requests, if Berth could manage it and the request is valid. */
+export function requestedIps(service: Service | undefined): readonly Ip[] {
+  // `true`: Services without a loadBalancerClass count as managed too.
+  if (service === undefined || !isManagedByBerth(service, true)) return [];
+  const request = parseRequest(service);
+  return request.ok ? [...request.value.ips.values()] : [];
 }

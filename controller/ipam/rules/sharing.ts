@@ -6,17 +6,19 @@
  *
  * Each allocated address has a VirtualIP object. A Service "joins" the address by being added to that object's list.
  */
+
 import { compareIps, type Family, type Ip } from "../../../lib/address/ip.ts";
 import { sortedJson } from "../../../lib/model/decode.ts";
 import { type Service, type ServicePort, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
 import type { Allocations, SharingInfo } from "../allocation/allocations.ts";
+import { setSharer, vipsOfService } from "../allocation/allocations.ts";
 import { clusterUseOf, findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { familyOfVipName, ipOfVipName, reportedForeignMac } from "../allocation/vips.ts";
 import { hasAddress } from "../pools/pools.ts";
 import { quotaProblem, type RuleContext, ruleProblem } from "./pool-rules.ts";
 import { resolvePool } from "./pool-source.ts";
-import { annotationName, IPS_ANNOTATIONS, requestedPoolsOf, SHARING_ANNOTATIONS } from "./requests.ts";
+import { annotationName, IPS_ANNOTATIONS, requestedPoolsOf, SHARING_ANNOTATIONS, sharingKeyOf } from "./requests.ts";
 
 /**
  * The limit in the VirtualIP schema. Services join one at a time, and each join triggers reconciles of other Services
@@ -24,16 +26,20 @@ import { annotationName, IPS_ANNOTATIONS, requestedPoolsOf, SHARING_ANNOTATIONS 
  */
 export const MAX_SERVICES_PER_ADDRESS = 256;
 
-export function sharingInfoOf(service: Service, sharingKey: string): SharingInfo {
-  const { externalTrafficPolicy, ports, selector } = service;
-  return {
-    uid: service.meta.uid,
-    sharingKey,
-    externalTrafficPolicy,
-    ports,
-    selector,
-    pools: requestedPoolsOf(service),
-  };
+/**
+ * Records the Service's sharing properties, and returns whether they changed. A Service whose sharing key was removed
+ * is still tracked while it shares an address.
+ */
+export function recordSharingInfo(allocations: Allocations, key: string, service: Service | undefined): boolean {
+  const sharingKey = (service && sharingKeyOf(service)) ?? "";
+  const sharesAddress = () => vipsOfService(allocations, key).some((vip) => vip.services.length > 1);
+  const isRelevant = service !== undefined && (sharingKey !== "" || sharesAddress());
+  return setSharer(allocations, key, isRelevant ? sharingInfoOf(service, sharingKey) : undefined);
+}
+
+function sharingInfoOf(service: Service, sharingKey: string): SharingInfo {
+  const { meta, externalTrafficPolicy, ports, selector } = service;
+  return { uid: meta.uid, sharingKey, externalTrafficPolicy, ports, selector, pools: requestedPoolsOf(service) };
 }
 
 /**
