@@ -1,10 +1,9 @@
 /**
- * Lists which end-to-end tests run when, with each one's approximate duration in seconds on two slow, busy cores. They
- * run in the lab, the test cluster in test/lab. Every new test must be added here. The names have these forms:
+ * Lists which end-to-end tests run when, with each one's approximate duration in seconds on two slow, busy cores. Every
+ * new test must be added here. The names have these forms:
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
- * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), a table of faults to inject into the cluster.
- *   The rows are defined in test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts. For example, `calm` injects no
- *   fault, `split` partitions the network, and in `foreign` a host outside the cluster claims an address.
+ * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts). The rows are defined in
+ *   test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts.
  * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod
  *   network or Kubernetes version.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
@@ -29,7 +28,7 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Run by `make test-all`. Each CI run includes only one slice (a subset) of them, chosen by slices.ts. The durations of
+ * Run by `make test-all`. Each CI run includes only one slice of them, chosen by slices.ts. The durations of
  * failover, no-disruption, pools and uplink were measured. The others are estimated from how long the tests wait.
  */
 export const EXTENDED_TESTS: Readonly<Record<string, number>> = {

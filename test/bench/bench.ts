@@ -1,3 +1,11 @@
+/**
+ * `make bench ONLY=…` measures all figures, the one with that name, or those with that prefix. It
+ * prints one JSON object per line on standard output, and progress on standard error.
+ *
+ * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
+ * which is started and stopped for them, except that the `dead-node/`, `connections/`, BGP and `versus/` figures have
+ * their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
+ */
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";

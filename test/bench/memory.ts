@@ -1,3 +1,12 @@
+/**
+ * `memory/…`: the memory use of the shipped programs in the lab. The worker thread with koffi takes 9 of a speaker's 28
+ * MiB, but without it no replies would be sent while the main thread collects garbage.
+ *
+ * These options were tried and rejected, because they save little or cost CPU time: --lite-mode, --jitless,
+ * --max-opt=0, --no-maglev, --v8-pool-size, --single-threaded-gc, --no-memory-pool, --managed-zone-memory,
+ * --heap-growing-percent, --flush-code-based-on-time, --initial-old-space-size, more malloc settings, and a manual
+ * collection after start-up. To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { type Figure, type Measurement, percentile, tenths } from "./figures.ts";

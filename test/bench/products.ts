@@ -1,4 +1,6 @@
-/** What differs between Berth and MetalLB in the benchmarks. Both run from their stock manifests, with default timers. */
+/**
+ * What differs between Berth and MetalLB in the benchmarks. Both run from their stock manifests, with default timers.
+ */
 import { type Berth, berthNamespace, type PodObject } from "../e2e/berth.ts";
 import { bgpPeer, pool } from "../e2e/manifests.ts";
 import { installMetallb, metallbNamespace, metallbObject } from "../e2e/metallb.ts";

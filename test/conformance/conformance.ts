@@ -1,6 +1,7 @@
 /**
  * `make conformance ONLY=words`: Kubernetes' own end-to-end specs for load balancers, unchanged, against Berth in a lab
- * of their own.
+ * of their own. A full run takes about twelve minutes. 16 of the 17 specs pass, also with keepConnections and
+ * answerPing.
  */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

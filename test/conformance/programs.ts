@@ -7,7 +7,7 @@ import { type ArchiveFile, dockerArchive } from "../lab/toolchain/archive.ts";
 import { ensurePackages, unpackedPackages } from "../lab/toolchain/packages.ts";
 import { goProgram, type LogProgress } from "../lab/toolchain/toolchain.ts";
 
-export interface Programs {
+interface Programs {
   readonly specs: string;
   readonly dns: string;
   /** An archive with the image for the specs' pods, under the name that they expect. */

@@ -1,5 +1,6 @@
 /**
- * A Service gets an address, an outside client uses it, the announcing node is disconnected, and the address fails over.
+ * A Service gets an address, an outside client uses it, the announcing node is disconnected, and the address fails
+ * over.
  */
 import { type Berth, target } from "../e2e/berth.ts";
 import { example } from "../e2e/manifests.ts";

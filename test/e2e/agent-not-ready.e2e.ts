@@ -1,4 +1,6 @@
-/** Sets the taint with which Cilium's operator marks a node whose agent is not ready. cilium.e2e.ts stops a real agent. */
+/**
+ * Sets the taint with which Cilium's operator marks a node whose agent is not ready. cilium.e2e.ts stops a real agent.
+ */
 import { beforeAll, expect, test } from "@jest/globals";
 import { AGENT_NOT_READY_TAINT } from "../../lib/model/node.ts";
 import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";

@@ -13,7 +13,9 @@ import { backend, manualPool, service } from "./manifests.ts";
 
 const ns = "bgp-faults";
 const routed = { namespace: ns, annotations: { "berth.dev/pool": "routed" }, families: "RequireDualStack" } as const;
-/** Addresses in the nodes' subnet, for which a speaker could reply to ARP. Each has a pool and a Service of this name. */
+/**
+ * Addresses in the nodes' subnet, for which a speaker could reply to ARP. Each has a pool and a Service of this name.
+ */
 const ON_LINK = { changing: "10.99.0.230", layer2: "10.99.0.231" } as const;
 
 const fixture = useTenant(ns);

@@ -1,6 +1,6 @@
 /**
- * The setup of docs/bgp.md in the lab: FRR on the nodes' default gateway, BIRD on c2, and the client "remote" behind both.
- * The routers' configurations and the objects come from that page.
+ * The setup of docs/bgp.md in the lab: FRR on the nodes' default gateway, BIRD on c2, and the client "remote" behind
+ * both. The routers' configurations and the objects come from that page.
  */
 import { beforeAll, expect } from "@jest/globals";
 import { loadAll } from "js-yaml";

@@ -1,3 +1,4 @@
+/** Tests BGP passwords and an unnumbered peer with the real image, its permissions and real routers. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, expect, test } from "@jest/globals";
 import { Router } from "../lab/addons/routers.ts";

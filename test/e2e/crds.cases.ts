@@ -12,13 +12,13 @@ export interface CrdCase {
 }
 
 /** A merge patch applied after creation, by default to the status subresource. */
-export interface CrdStep {
+interface CrdStep {
   readonly patch: { readonly [key: string]: Json };
   readonly subresource: "" | "status";
   readonly refusal: readonly string[] | undefined;
 }
 
-export interface CrdScenario {
+interface CrdScenario {
   readonly name: string;
   readonly object: { readonly [key: string]: Json };
   readonly steps: readonly CrdStep[];

@@ -10,7 +10,9 @@ import type { Tenant } from "./tenant.ts";
 const LASTING_KINDS =
   "clusterrole,clusterrolebinding,flowschema,prioritylevelconfiguration,serviceaccount,role,rolebinding,deployment,daemonset";
 
-/** The tests start in a cluster without Berth, whose nodes have the image, and in which the "web" Service is pending. */
+/**
+ * The tests start in a cluster without Berth, whose nodes have the image, and in which the "web" Service is pending.
+ */
 export function useHelmRelease(ns: string, major: 3 | 4): TenantFixture & { readonly release: HelmRelease } {
   const fixture = useTenantWithoutBerth(ns);
   const { berth, tenant, onCleanUp } = fixture;

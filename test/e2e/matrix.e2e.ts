@@ -1,3 +1,10 @@
+/**
+ * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
+ * must hold on a loaded machine; docs/measurements.md has the real timings.
+ *
+ * With BERTH_LAB_MARK_PODS=true, a run fails if Berth marks a live node's pod or a Service's last ready pod. The
+ * `dead-node/` rows choose that setting themselves.
+ */
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { cleanUpDeadNodeRows, runDeadNodeRow } from "../bench/dead-node/fixture.ts";
 import { deadNodeRows, formatResult, missedLimits } from "../bench/dead-node/rows.ts";
@@ -8,10 +15,6 @@ import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
 import { useBerth } from "./fixture.ts";
 
-/**
- * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
- * must hold on a loaded machine; docs/announcing.md has the real timings.
- */
 const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
 const allNames = [...rows.map(({ name }) => name), MASS, ...deadNodeRows.map(({ name }) => name)];
 const wanted = requestedRows === "" ? allNames : requestedRows.split(",");

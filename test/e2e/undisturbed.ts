@@ -3,7 +3,7 @@ import { expect } from "@jest/globals";
 import { type Berth, target } from "./berth.ts";
 import { service } from "./manifests.ts";
 
-export interface TrafficTargets {
+interface TrafficTargets {
   readonly berth: Berth;
   readonly ns: string;
   /**

@@ -13,7 +13,7 @@ import { logDir, startDaemon } from "./processes.ts";
 const SHELL_PORT = "23";
 const SUCCESS = "script succeeded\n";
 
-export interface GuestOptions {
+interface GuestOptions {
   /** The result of `guestPackages`. */
   readonly packages: string;
   /** A temporary directory, which the caller removes. */

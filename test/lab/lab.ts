@@ -57,7 +57,7 @@ import { importImage, killNodePrograms, restartNodePrograms, startState } from "
 import { type LabState, ownershipOf, readState, withLock } from "./state.ts";
 import type { LogProgress } from "./toolchain/toolchain.ts";
 
-export interface ConnectOptions {
+interface ConnectOptions {
   /**
    * "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow.
    */
@@ -269,7 +269,9 @@ export class Lab {
   startProgram(name: string): void {
     restartProgram(name, this.#state.cgroups.recordRoot);
   }
-  /** Kills a node's kubelet, kube-proxy or Cilium agent, and containerd at the same time. Its containers keep running. */
+  /**
+   * Kills a node's kubelet, kube-proxy or Cilium agent, and containerd at the same time. Its containers keep running.
+   */
   killNodePrograms(name: string): Promise<void> {
     return killNodePrograms(this.node(name).name);
   }

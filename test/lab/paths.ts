@@ -32,7 +32,7 @@ export const labPaths: ClusterPaths = { pkiDir, dataDir, kubeconfigPath };
 
 export const sourceDir = fileURLToPath(new URL(".", import.meta.url));
 
-export interface NodePaths {
+interface NodePaths {
   readonly dir: string;
   readonly stateDir: string;
   readonly socket: string;

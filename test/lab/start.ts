@@ -229,7 +229,7 @@ function reportBridgeNetfilter(log: LogProgress): void {
   );
 }
 
-export interface StartOptions extends LabOptions {
+interface StartOptions extends LabOptions {
   /** Keep the lab after this process exits. Otherwise it is stopped soon afterwards. */
   readonly keep: boolean;
   readonly log: LogProgress;

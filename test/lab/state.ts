@@ -36,14 +36,14 @@ export function readState(): LabState | undefined {
   }
 }
 
-export type Ownership = "none" | "kept" | "owned" | "left-over";
+type Ownership = "none" | "kept" | "owned" | "left-over";
 
 export function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 
 /** What a lab's ownership depends on besides its state file. */
-export interface Machine {
+interface Machine {
   readonly bootId: string;
   readonly alive: (owner: ProcessId) => boolean;
 }

@@ -1,4 +1,9 @@
-/** What clients and routers notice of planned changes. A sample is the number of new connections lost in one run. */
+/**
+ * What clients and routers notice of planned changes. A sample is the number of new connections lost in one run.
+ *
+ * A client behind both routers opens 50 connections per second to each address, and keeps four open. Rehashing breaks
+ * open connections and resets a few new ones, which do not count as lost.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { DRAINED_ANNOTATION } from "../../../lib/model/node.ts";
 import { target } from "../../e2e/berth.ts";

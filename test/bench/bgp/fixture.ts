@@ -21,7 +21,7 @@ export interface PeerSpec {
 export const POOL = "routed";
 const RANGES = { IPv4: "10.50.0.1-10.50.7.254", IPv6: "fd00:50::1-fd00:50::7ff" } as const;
 
-export const MANY_ROUTES = 1_000;
+const MANY_ROUTES = 1_000;
 export const SLICES_PATH = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 const SERVICES_PATH = "/api/v1/namespaces/default/services";
 /** kube-proxy ignores objects with this label. Berth and MetalLB do not. */

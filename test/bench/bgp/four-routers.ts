@@ -1,6 +1,6 @@
 /**
- * FRR, BIRD, GoBGP and OpenBGPD with their default timers, all peering with every node, so that one change is observed on
- * all four. The figures `bgp/outage/…` and test/e2e/bgp-outage.e2e.ts share it.
+ * FRR, BIRD, GoBGP and OpenBGPD with their default timers, all peering with every node, so that one change is observed
+ * on all four. The figures `bgp/outage/…` and test/e2e/bgp-outage.e2e.ts share it.
  */
 import { isDeepStrictEqual } from "node:util";
 import { type Berth, berthNamespace, type ConditionObject } from "../../e2e/berth.ts";

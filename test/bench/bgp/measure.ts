@@ -1,3 +1,14 @@
+/**
+ * `bgp/…`: Berth's BGP mode with real routers, and then MetalLB's. Each gets a lab of its own.
+ *
+ * Times come from `ip monitor route` on the slower router (for `routes`, on FRR), and include its processing.
+ * `endpoint` starts when the EndpointSlice update is sent; with BIRD alone, both products take 12 ms or less. `routes`
+ * resets one node's session while the others keep announcing. Its 1,000 routes, half of them IPv6, belong to Services
+ * with handwritten EndpointSlices, which kube-proxy ignores. Memory is measured in new speaker pods after 30 s.
+ *
+ * The goals are 250 ms for `endpoint`, 500 ms for `dead/bfd-100`, 1.2 s for `dead/bfd-300`, 10 s for `dead/hold`, 1 s
+ * for `routes`, 3 MiB of extra memory for announcing them, and no lost connection or needless reset.
+ */
 import { ApiClient } from "../api-client.ts";
 import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";
 import { inNewLab } from "../fixture.ts";

@@ -1,3 +1,11 @@
+/**
+ * `bgp/outage/…`: how long an address has no route at each of four routers during a planned change. The times add up
+ * every gap in a Service's IPv4 route, from `ip monitor route` (FRR, BIRD), `gobgp monitor` and OpenBGPD's update log.
+ * The BGPPeers have restartSeconds 0, and the edit changes sourceInterface.
+ *
+ * Three nodes peer with all four routers at once, so the slowest router sets the duration: about 30 s for `edit`, 117 s
+ * for `two-edits` and 40 s for `rollout`.
+ */
 import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";
 import { inSharedLab } from "../fixture.ts";
 import { FourRouters } from "./four-routers.ts";

@@ -37,7 +37,10 @@ export function parseGobgpChanges(line: string): readonly RouteChange[] {
   }));
 }
 
-/** Returns a parser for consecutive lines of OpenBGPD's log, each after a time in seconds. It reads only IPv4 host routes. */
+/**
+ * Returns a parser for consecutive lines of OpenBGPD's log, each after a time in seconds. It reads only IPv4 host
+ * routes.
+ */
 export function createOpenbgpdParser(): (line: string) => RouteChange | undefined {
   const hopsByAddress = new Map<string, Map<string, string>>();
   return (line) => {
@@ -53,8 +56,8 @@ export function createOpenbgpdParser(): (line: string) => RouteChange | undefine
 }
 
 /**
- * How long an IPv4 address had no route in total, or Infinity if it still has none. It must have had one before the first
- * change. Every gap counts as at least 1 ms.
+ * How long an IPv4 address had no route in total, or Infinity if it still has none. It must have had one before the
+ * first change. Every gap counts as at least 1 ms.
  */
 export function timeWithoutRouteMs(changes: readonly RouteChange[], address: string): number {
   let totalMs = 0;

@@ -81,7 +81,8 @@ export class ApiServer {
 
   /**
    * `cluster` is the lab's Kubernetes binary. Call `prepareNamespace` once first. Auditing slows the server down.
-   * `slowdown` lengthens the request timeout, a quarter of which a request may spend queued, for clients with slow clocks.
+   * `slowdown` lengthens the request timeout, a quarter of which a request may spend queued, for clients with slow
+   * clocks.
    */
   static async start(cluster: string, { isAudited = false, slowdown = 1 } = {}): Promise<ApiServer> {
     const server = new ApiServer(cluster);

@@ -10,7 +10,7 @@ const SERVICES = 100;
 const BEFORE_MS = 15_000;
 const IDLE_MS = 120_000;
 
-export interface IdleRound {
+interface IdleRound {
   readonly seconds: number;
   readonly requests: RequestCounts;
 }

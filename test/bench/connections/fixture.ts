@@ -1,3 +1,8 @@
+/**
+ * Dual-stack Services with both traffic policies, and 200 open connections to them across planned moves. Half of them
+ * are IPv6. Another client opens 20 new ones per second to each address, and one counts as lost if it gets no SYN-ACK
+ * within a second.
+ */
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, manualPool, namespace, service } from "../../e2e/manifests.ts";
 import { type ConnectionOutcomes, HeldConnections } from "../../lab/network/held-connections.ts";

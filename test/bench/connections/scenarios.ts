@@ -21,7 +21,9 @@ export const SCENARIOS: Readonly<Record<string, (fixture: ConnectionsFixture) =>
       for (const address of fixture.movable) await fixture.berth.holder(address, (node) => node !== "n1");
       await fixture.cli("undrain", "n1");
     }),
-  /** Traffic policy Local. The new pod runs on another node, and the connections end shortly before the old pod does. */
+  /**
+   * Traffic policy Local. The new pod runs on another node, and the connections end shortly before the old pod does.
+   */
   rollout: async (fixture) => {
     const { berth } = fixture;
     const addresses = fixture.addressesOf("ingress");

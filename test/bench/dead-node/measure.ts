@@ -1,6 +1,9 @@
 /**
  * `dead-node/…`: the time from the fault to the start of the last failed request, for the Service with policy Cluster.
  * Each row also prints that time for policy Local, and the time from the node's return until its pod serves again.
+ *
+ * Some runs take a second longer although the pod is marked on time. The likely cause is kube-proxy, which updates its
+ * rules at most once a second.
  */
 import type { Berth } from "../../e2e/berth.ts";
 import { formatFigure, type Measurement, medianOf, runs } from "../figures.ts";

@@ -1,4 +1,9 @@
-/** Disconnects a node that runs one of a Service's pods, and reconnects it. This works with any load balancer. */
+/**
+ * Disconnects a node that runs one of a Service's pods, and reconnects it. This works with any load balancer.
+ *
+ * A client sends 50 requests a second to each Service, on new connections with a timeout of 1 s. The node returns as
+ * soon as requests succeed again, but not before `downMs`.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, isPodReady, type PodObject, target } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
@@ -17,7 +22,7 @@ const WARM_UP_MS = 1_500;
 const RECOVERED_MS = 3_000;
 const WAIT = { timeoutMs: 120_000, everyMs: 200 };
 
-export interface Outage<Name extends string> {
+interface Outage<Name extends string> {
   readonly namespace: string;
   readonly victim: string;
   readonly client: string;
@@ -27,7 +32,7 @@ export interface Outage<Name extends string> {
   readonly downMs: number;
 }
 
-export interface OutageResult<Name extends string> {
+interface OutageResult<Name extends string> {
   readonly failures: Readonly<Record<Name | "cluster", Failures>>;
   /** When the node was reconnected, since the Unix epoch. */
   readonly reconnectedAt: number;

@@ -91,8 +91,8 @@ export class MatrixFixture {
   }
 
   /**
-   * Adds a Service whose pod on the victim may be marked as not ready, and one whose only pod is there. The victim never
-   * holds their addresses, so they add nothing to the frames that the rows count.
+   * Adds a Service whose pod on the victim may be marked as not ready, and one whose only pod is there. The victim
+   * never holds their addresses, so they add nothing to the frames that the rows count.
    */
   async #addMarkTargets(): Promise<void> {
     const options = { namespace: ns, annotations: { "berth.dev/pool": MARKS_POOL } };

@@ -74,7 +74,7 @@ export class PodWatch {
   }
 }
 
-export interface MarkReview {
+interface MarkReview {
   readonly marks: number;
   readonly wrongMarks: readonly string[];
 }

@@ -1,3 +1,8 @@
+/**
+ * `failover/…`: the rows of the fault matrix. A sample is the longest time for which any Service accepted no new
+ * connection, or 0 if no connection failed. A connection counts as lost only if it gets no SYN-ACK, even if a reset
+ * follows.
+ */
 import type { Berth } from "../../e2e/berth.ts";
 import { type Figure, runs } from "../figures.ts";
 import { MatrixFixture, SERVICES } from "./fixture.ts";

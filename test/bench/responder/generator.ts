@@ -17,7 +17,7 @@ export interface GeneratorReport {
   readonly endedMs: number;
 }
 
-export interface GeneratorOptions {
+interface GeneratorOptions {
   readonly kind: RequestKind;
   readonly addresses: number;
   /** If 0, frames are sent without waiting for replies. */

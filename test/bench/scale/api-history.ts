@@ -1,4 +1,7 @@
-/** What a benchmark speaker records about itself, and the figures derived from that. Times are `Date.now()` divided by the slowdown. */
+/**
+ * What a benchmark speaker records about itself, and the figures derived from that. Times are `Date.now()` divided by
+ * the slowdown.
+ */
 
 export interface SpeakerHistory {
   /** When each Lease renewal was confirmed. */

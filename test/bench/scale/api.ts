@@ -2,6 +2,9 @@
  * `scale/api`: the load that the speakers of a large cluster put on a real API server, at rest and across the server's
  * restart. `scale/api-1000` is the largest cluster, which takes as long as the others together. BERTH_BENCH_NODES
  * selects other clusters.
+ *
+ * The shipped watches and heartbeats, many to a process, and the controller run with 13 kB Nodes and 50 Services. There
+ * are no elections and no kubelet Leases. All figures are in the slowed time, and traffic has three samples.
  */
 import { runInNamespace } from "../burst/measure.ts";
 

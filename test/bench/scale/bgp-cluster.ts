@@ -1,6 +1,6 @@
 /**
- * The objects of a large BGP cluster. Every tenth Service has externalTrafficPolicy Local and no pod on the measured node,
- * so the addresses that the node announces have many gaps.
+ * The objects of a large BGP cluster. Every tenth Service has externalTrafficPolicy Local and no pod on the measured
+ * node, so the addresses that the node announces have many gaps.
  */
 import { formatIp } from "../../../lib/address/ip.ts";
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";

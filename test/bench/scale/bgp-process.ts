@@ -1,4 +1,7 @@
-/** Measures one program and prints its figures. The arguments are "speaker" or "controller", and the number of addresses. */
+/**
+ * Measures one program and prints its figures. The arguments are "speaker" or "controller", and the number of
+ * addresses.
+ */
 import { formatFigure, tenths } from "../figures.ts";
 import { type Change, NODES } from "./bgp-cluster.ts";
 import { controllerChanges } from "./bgp-controller.ts";

@@ -1,6 +1,6 @@
 /**
- * The figures `scale/bgp/…`: the CPU time that one change costs a BGP speaker and the controller. Each program runs in a
- * process of its own with the Node.js flags of its manifest, against an API server in memory.
+ * The figures `scale/bgp/…`: the CPU time that one change costs a BGP speaker and the controller. Each program runs in
+ * a process of its own with the Node.js flags of its manifest, against an API server in memory.
  */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -1,6 +1,9 @@
 /**
  * `make bench ONLY=scale/speaker`: the memory and main thread time of one layer 2 speaker in large clusters. Needs no
  * lab. speaker-process.ts has the measurements.
+ *
+ * Three cases miss their goals: a node's death with 32 speakers, IPv6 and Local Services; the death of a node that
+ * holds every address; and the growth of start-up with three nodes.
  */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -22,7 +22,7 @@ const LEADER_MS = 30_000;
 const RANGES = ["10.99.8.0/25", "fd99:8::/121"];
 const OTHER_RANGES = ["10.99.8.128/25", "fd99:8::80/121"];
 
-export interface Cycle {
+interface Cycle {
   readonly berth: Berth;
   readonly random: Random;
   /**

@@ -37,7 +37,7 @@ export function isGrowing(values: readonly number[]): boolean {
   return second > first * STEP && last > second * STEP;
 }
 
-export interface Growth {
+interface Growth {
   /** From the median of the first third to that of the last. */
   readonly by: Reading;
   /** The names of the values that grow steadily. */

@@ -76,7 +76,9 @@ export class VersusFixture {
     return pid;
   }
 
-  /** Waits until the product and Kubernetes' own controllers have caught up, so that one step does not slow the next. */
+  /**
+   * Waits until the product and Kubernetes' own controllers have caught up, so that one step does not slow the next.
+   */
   async untilQuiet(): Promise<void> {
     const isQuiet = async () => {
       const before = cpuSeconds(this.apiServerPid);

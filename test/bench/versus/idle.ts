@@ -1,4 +1,9 @@
-/** The CPU and memory of new processes, while one Service is announced and nothing changes. */
+/**
+ * The CPU and memory of new processes, while one Service is announced and nothing changes.
+ *
+ * Berth misses both goals of table.ts. Probing every 100 ms costs about 60% of a speaker's CPU time. Bare Node.js with
+ * one worker and a TLS connection uses 17 MiB, Berth's two heaps add about 6.5 MiB, and native allocations 2 MiB.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { sum } from "../figures.ts";
 import { cpuSeconds, memoryOfProcess } from "../processes.ts";

@@ -1,6 +1,6 @@
 /**
- * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API server.
- * The JSON lines are followed by a Markdown table, on standard error.
+ * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API
+ * server. The JSON lines are followed by a Markdown table, on standard error. A full run takes about 25 minutes.
  */
 import { Berth } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";

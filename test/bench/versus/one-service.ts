@@ -50,7 +50,10 @@ export function announcingNode({ berth, lab }: VersusFixture, address: string): 
   return lab.waitFor(`one node to announce ${address}`, probe, { timeoutMs: 90_000 });
 }
 
-/** A changed Node label makes MetalLB's speakers rejoin memberlist at once, instead of within a minute. */
+/**
+ * A changed Node label makes MetalLB's speakers rejoin memberlist, their failure detector, at once instead of within a
+ * minute.
+ */
 export async function reconnectSpeaker({ berth }: VersusFixture, node: string): Promise<void> {
   await berth.kubectl("label", "--overwrite", "node", node, `example.com/reconnected=${Date.now()}`);
 }

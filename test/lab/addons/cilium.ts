@@ -39,7 +39,7 @@ const PROBE_NODE_PORT = 30_999;
 
 const log = progressLogger("cilium");
 
-export interface Cilium {
+interface Cilium {
   readonly agent: string;
   readonly operator: string;
   readonly cniPlugin: string;

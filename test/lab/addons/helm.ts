@@ -11,7 +11,7 @@ export const chartPath = join(root, "charts/berth");
 /** Runs Helm to completion and returns its output, whatever the exit code. */
 export type Helm = (...args: readonly string[]) => Promise<Output>;
 
-export interface HelmOptions {
+interface HelmOptions {
   /** The major version. Helm 3 comes only from conda-forge. */
   readonly major?: 3 | 4;
   /** Runs the program, for example on one of the lab's hosts. */

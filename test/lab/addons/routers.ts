@@ -23,7 +23,7 @@ export function routerConfig(kind: RouterKind, peering: RouterPeering): string {
   return DRIVERS[kind].config(peering, peering[kind] ?? []);
 }
 
-export interface RouterOptions {
+interface RouterOptions {
   readonly kind: RouterKind;
   /** The name of an existing network namespace. */
   readonly namespace: string;

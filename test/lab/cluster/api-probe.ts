@@ -21,8 +21,8 @@ export async function apiGet(path: string, timeoutMs = 2000): Promise<string> {
 }
 
 /**
- * Sends one merge patch, or an array as a JSON patch, with a token that may have no read permission. Returns the response
- * whatever its status.
+ * Sends one merge patch, or an array as a JSON patch, with a token that may have no read permission. Returns the
+ * response whatever its status.
  */
 export function apiPatchAs(token: string, path: string, patch: object): Promise<ApiResponse> {
   const type = Array.isArray(patch) ? "json" : "merge";

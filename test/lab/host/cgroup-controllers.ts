@@ -1,6 +1,7 @@
 /**
  * With cgroup v2 a group has only the controllers that its parent enables for it, and the kubelet exits unless its root
- * group has all that it uses. systemd enables only some of them.
+ * group has all that it uses. systemd enables only some of them. The lab enables the missing ones, and restores the
+ * setting afterwards.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -29,7 +29,7 @@ export function membersOf(group: string): number[] {
 }
 
 /** Returns the processes in the lab's cgroups: exactly those that the lab started, and their descendants. */
-export function labProcesses(recordRoot: string, below = labGroup): number[] {
+function labProcesses(recordRoot: string, below = labGroup): number[] {
   return groupsBelow(join(recordRoot, below)).flatMap(membersOf);
 }
 

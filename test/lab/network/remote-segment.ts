@@ -1,6 +1,7 @@
 /**
  * A segment behind routers (10.97.0.0/24, fd97::/64), with one client that spreads its connections across them by ECMP.
- * Existing hosts act as the routers. One must be the control plane, because the nodes reply through their default gateway.
+ * Existing hosts act as the routers. One must be the control plane, because the nodes reply through their default
+ * gateway.
  */
 import { run, runOrThrow } from "../host/run.ts";
 import { type LabHost, prefix } from "../plan.ts";

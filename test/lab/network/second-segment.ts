@@ -12,10 +12,10 @@ import { switchNamespace } from "../plan.ts";
 import { batch } from "./network.ts";
 
 export const secondDevice = "eth1";
-export const secondBridge = "br1";
+const secondBridge = "br1";
 
 /** A host's interface on the second segment. */
-export interface SecondInterface {
+interface SecondInterface {
   readonly port: string;
   readonly ipv4: string;
   readonly ipv6: string;

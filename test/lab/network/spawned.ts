@@ -9,7 +9,7 @@ const linesMax = 1_000_000;
 const settleMs = 500;
 
 /** How a process ended: an exit code, or the signal that ended it. */
-export interface ExitStatus {
+interface ExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
@@ -87,7 +87,7 @@ export class Spawned {
 }
 
 /** The summary that `tools connect` prints when it exits; see tools/gaps.go. */
-export interface ConnectSummary {
+interface ConnectSummary {
   readonly attempts: number;
   readonly ok: number;
   readonly failed: number;

@@ -35,7 +35,7 @@ const slowBytesPerSecond = 500_000;
 const slowSecondsMax = 20;
 const fetchMsMax = 900_000;
 
-export interface Archive {
+interface Archive {
   readonly url: string;
   readonly sha512: string;
   /** Default 20. */

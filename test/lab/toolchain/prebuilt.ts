@@ -1,4 +1,11 @@
-/** Chooses a source of prebuilt Kubernetes programs. Compiling them instead takes about 25 CPU-minutes. */
+/**
+ * Chooses a source of prebuilt Kubernetes programs. Compiling them instead takes about 25 CPU-minutes.
+ *
+ * The lab uses its cache, or else the first source that works: the official download, conda-forge, or compiling. The
+ * official download needs BERTH_KUBERNETES_URL, which make sets and `none` skips, and a checksum in official.ts.
+ * conda-forge needs micromamba on the PATH. Helm 4 and Traefik come from conda-forge or are compiled. Helm 3 and
+ * actionlint come only from conda-forge.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";

@@ -20,7 +20,7 @@ export function progressLogger(prefix: string): LogProgress {
 }
 
 export const backendImage = "lab.local/backend:1";
-export const traefikImage = "lab.local/traefik:1";
+const traefikImage = "lab.local/traefik:1";
 
 interface Module {
   readonly directory: string;
