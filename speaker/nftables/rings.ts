@@ -28,8 +28,8 @@ export interface Layer2View {
     string,
     { readonly eligibility: { readonly usable: readonly { readonly interface: string }[] } }
   >;
-  /** `countsForQuorum` means that the Lease is fresh, or was when this node lost the API server. */
-  readonly peers: ReadonlyMap<string, { readonly lease: string; readonly countsForQuorum: boolean }>;
+  /** `isVoter` means that the Lease is fresh, or was when this node lost the API server. */
+  readonly peers: ReadonlyMap<string, { readonly lease: string; readonly isVoter: boolean }>;
   readonly peerLeases: PeersState;
   /** The failure detector's findings. */
   readonly verdicts: ReadonlyMap<
@@ -104,7 +104,7 @@ function interfacesOfLivingPeers(view: Layer2View, now: number): ReadonlyMap<str
   const living = new Map<string, readonly SpeakerInterface[]>();
   for (const [node, { lease, changedMs }] of view.peerLeases.peers) {
     const peer = view.peers.get(node);
-    if (peer?.countsForQuorum || (peer?.lease === "released" && now - changedMs < RESTART_GRACE_MS))
+    if (peer?.isVoter || (peer?.lease === "released" && now - changedMs < RESTART_GRACE_MS))
       living.set(node, lease.nodeInfo.interfaces);
   }
   for (const { node, kind, actionable } of view.verdicts.values())

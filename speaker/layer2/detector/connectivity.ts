@@ -94,11 +94,7 @@ function hasEnoughLosses(
   let lostProbes = 0;
   for (const [key, count] of lost) {
     const target = targets.get(key);
-    if (
-      target?.lastReplyMs === undefined ||
-      !target.plan.countsForQuorum ||
-      lastMs - target.lastReplyMs >= ASSUME_OFF_AFTER_MS
-    )
+    if (target?.lastReplyMs === undefined || !target.plan.isVoter || lastMs - target.lastReplyMs >= ASSUME_OFF_AFTER_MS)
       continue;
     if (canProbeNodeAddress(target)) lostProbes += Math.min(count, MAX_LOSSES_PER_TARGET);
   }
@@ -142,10 +138,10 @@ export function connectivityEffects(
   if (hasConnectivity === undefined || hasConnectivity === before.get(interfaceName)?.hasConnectivity) return [];
   return [
     {
-      type: "hearing",
+      type: "connectivity",
       interface: interfaceName,
-      hears: hasConnectivity,
-      quietMs: now - lastReplyOnInterfaceMs(interfaceName, targets),
+      connected: hasConnectivity,
+      sinceLastReplyMs: now - lastReplyOnInterfaceMs(interfaceName, targets),
     },
   ];
 }

@@ -303,7 +303,7 @@ function onDetectorReply(step: StepContext, reply: DetectorReply): void {
     });
   }
   // A peer replied to a broadcast probe for a VIP of the unresponsive target, so that peer has taken the VIP over.
-  if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", how: "instead", ...reply });
+  if (isFromPeer && isForSuspectTarget) step.effects.push({ type: "heard", kind: "takeover-reply", ...reply });
 }
 
 /**

@@ -164,7 +164,7 @@ export function onReply(context: TargetContext, address: string): void {
   if (probe === undefined) return;
   const { node, reportedUsGone } = target.plan;
   if ((isFirst && node !== "") || reportedUsGone)
-    context.effects.push({ type: "met", node, interface: target.segment.interface });
+    context.effects.push({ type: "peer-reached", node, interface: target.segment.interface });
   if (address === nodeAddress(target)) noteKernelReply(target, now);
   else if (probe.kind === "vip") target.hasSpeakerReplied = true;
   const { count, sinceMs } = target.lossStreak;

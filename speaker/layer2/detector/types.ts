@@ -51,7 +51,7 @@ export interface TargetPlan {
    * nodes. True for a gateway and for a node whose speaker's Lease has not expired, so that nodes that are switched off
    * cannot block a takeover.
    */
-  readonly countsForQuorum: boolean;
+  readonly isVoter: boolean;
   /**
    * The target has found this node unresponsive (verdict `gone`). It is probed at once and its reply is reported, to
    * find out whether frames between the two get through in only one direction.
@@ -138,15 +138,15 @@ export interface Verdict {
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**
-   * This node plus the probed voters that replied in time. If `seen` is a small part of `stations`, this node is itself
-   * cut off, or on the minority side of a partition.
+   * This node plus the probed voters that replied in time. If `reachableVoters` is a small part of `voters`, this node
+   * is itself cut off, or on the minority side of a partition.
    */
-  readonly seen: number;
+  readonly reachableVoters: number;
   /** This node, the unresponsive target, and all probed voters. */
-  readonly stations: number;
+  readonly voters: number;
   /** The other hosts that replied. They only prove that this node has connectivity. */
-  readonly beside: number;
-  readonly quietMs: number;
+  readonly reachableNonVoters: number;
+  readonly sinceLastReplyMs: number;
 }
 
 export type DetectorEffect =
@@ -156,16 +156,21 @@ export type DetectorEffect =
    * A target replies again after a verdict or a long absence, so it may have missed announcements. `node` is "" for the
    * gateway.
    */
-  | { readonly type: "back"; readonly node: string; readonly interface: string }
+  | { readonly type: "peer-returned"; readonly node: string; readonly interface: string }
   /**
    * This node probed the unresponsive target for a VIP, and a different node replied. That node has therefore already
    * taken the VIP over. The effect passes its reply on to the caller.
    */
-  | ({ readonly type: "heard"; readonly how: "instead" } & DetectorReply)
+  | ({ readonly type: "heard"; readonly kind: "takeover-reply" } & DetectorReply)
   /** Whether any host replies on the interface. Reported on the first reply and on each change. */
-  | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
+  | {
+      readonly type: "connectivity";
+      readonly interface: string;
+      readonly connected: boolean;
+      readonly sinceLastReplyMs: number;
+    }
   /**
    * A peer replied for the first time, or replied after declaring this node gone. This proves that both are on the same
    * segment and that frames get through in both directions.
    */
-  | { readonly type: "met"; readonly node: string; readonly interface: string };
+  | { readonly type: "peer-reached"; readonly node: string; readonly interface: string };

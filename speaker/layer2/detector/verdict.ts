@@ -60,7 +60,7 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   const { target, now } = context;
   const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
   const { kind, addresses } = verdict;
-  const quietMs = now - (target.lastReplyMs ?? now);
+  const sinceLastReplyMs = now - (target.lastReplyMs ?? now);
   const isWatcher = target.plan.watched;
   const report = {
     node: target.plan.node,
@@ -69,7 +69,7 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
     isWatcher,
     addresses,
     ...witnessCounts,
-    quietMs,
+    sinceLastReplyMs,
   };
   context.effects.push({
     type: "verdict",
@@ -177,5 +177,5 @@ export function reportRecovery(context: TargetContext): void {
   if (target.verdict !== undefined) clearVerdict(target, now);
   target.reported = undefined;
   target.lastRecoveryMs = now;
-  context.effects.push({ type: "back", node: target.plan.node, interface: target.segment.interface });
+  context.effects.push({ type: "peer-returned", node: target.plan.node, interface: target.segment.interface });
 }

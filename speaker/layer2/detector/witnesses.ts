@@ -56,8 +56,8 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
   const gateways = others.filter((target) => target.plan.node === "");
   const nodes = others.filter((target) => target.plan.node !== "");
   const [quorumNodes, otherNodes] = [
-    nodes.filter((target) => target.plan.countsForQuorum),
-    nodes.filter((target) => !target.plan.countsForQuorum),
+    nodes.filter((target) => target.plan.isVoter),
+    nodes.filter((target) => !target.plan.isVoter),
   ];
   const sampleKeys = (candidates: readonly Target[]): readonly string[] => {
     const keys = candidates.map((target) => target.key);
@@ -92,17 +92,17 @@ export function countWitnessReplies(
   suspect: Target,
   witnesses: readonly string[],
   sinceMs: number,
-): Pick<Verdict, "seen" | "stations" | "beside"> {
+): Pick<Verdict, "reachableVoters" | "voters" | "reachableNonVoters"> {
   const probed = witnesses.map((key) => targets.get(key)).filter((target) => target !== undefined);
   const hasReplied = (target: Target): boolean => (target.lastReplyMs ?? Number.NEGATIVE_INFINITY) >= sinceMs;
   const quorumHosts = probed.filter(
-    (target) => target.plan.countsForQuorum && (hasReplied(target) || !wasGatewayOff(target, suspect)),
+    (target) => target.plan.isVoter && (hasReplied(target) || !wasGatewayOff(target, suspect)),
   );
   const quorumReplies = quorumHosts.filter(hasReplied).length;
   return {
-    seen: 1 + quorumReplies,
-    stations: 2 + quorumHosts.length,
-    beside: probed.filter(hasReplied).length - quorumReplies,
+    reachableVoters: 1 + quorumReplies,
+    voters: 2 + quorumHosts.length,
+    reachableNonVoters: probed.filter(hasReplied).length - quorumReplies,
   };
 }
 

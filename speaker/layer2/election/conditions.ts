@@ -37,7 +37,7 @@ export function updateConditions(context: ElectionContext): void {
     }
     stillTracked.push({ condition, atMs: context.now });
     const { name, uid, conditions } = context.state;
-    context.effects.push({ type: "condition", name, uid, claim: condition, conditions });
+    context.effects.push({ type: "condition", name, uid, condition, conditions });
   }
   context.state.postedConditions = stillTracked;
 }

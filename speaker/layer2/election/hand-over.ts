@@ -73,12 +73,12 @@ export function takeOverFromLeavingNode(context: ElectionContext, iface: LocalIn
 export function handleFrameFromLeavingNode(
   context: ElectionContext,
   senderNode: string,
-  frameKind: "announcement" | "answer",
+  frameKind: "announcement" | "reply",
 ): boolean {
   const { state } = context;
   if (state.unrecorded === undefined || state.unrecorded.from !== senderNode) return false;
   if (context.now < state.unrecorded.sinceMs + TIMES.inFlightGraceMs) return true;
-  if (frameKind === "answer") return false;
+  if (frameKind === "reply") return false;
   stopAnnouncing(context, "record-names-other");
   state.skippedNodes = [...state.skippedNodes, { node: senderNode, untilMs: context.now + TIMES.skipNodeMs }];
   return true;

@@ -82,7 +82,7 @@ function shouldDeclineAsIsolated(context: ElectionContext, iface: Candidate, rec
 function mayRecordBeStale(context: ElectionContext): boolean {
   const { recordSource, recordSeenMs } = context.state;
   const { stalledMs } = context.view;
-  return recordSource !== "answer" && recordSeenMs >= stalledMs && recordSeenMs <= stalledMs + TIMES.stallBacklogMs;
+  return recordSource !== "response" && recordSeenMs >= stalledMs && recordSeenMs <= stalledMs + TIMES.stallBacklogMs;
 }
 
 /**

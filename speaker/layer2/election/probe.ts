@@ -57,7 +57,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
     }
   } else if (peerMacs.some((mac) => couldBeHolder(context, mac))) {
     // Another peer announces the address, so this node's copy of the record may be out of date. Read it again.
-    requestRead(context, "write-outcome");
+    requestRead(context, "refresh");
     retryAfter(context, TIMES.peerRetryMs);
     return;
   }
@@ -122,7 +122,7 @@ function onResumeProbeResult(context: ElectionContext, peerMacs: readonly string
     return;
   }
   context.state.pendingRead = undefined;
-  requestRead(context, "write-outcome");
+  requestRead(context, "refresh");
   announceAsHolder(context, iface);
 }
 
@@ -137,7 +137,7 @@ function onIdleProbeResult(
 ): void {
   const { state } = context;
   if (peerMacs.some((peerMac) => couldBeHolder(context, peerMac))) {
-    requestRead(context, "write-outcome");
+    requestRead(context, "refresh");
     retryAfter(context, TIMES.peerRetryMs);
     return;
   }

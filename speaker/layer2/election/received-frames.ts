@@ -24,7 +24,7 @@ export function onFrameReceived(context: ElectionContext, mac: string, frameKind
     if (senderNode !== undefined) onPeerProbe(context);
     return;
   }
-  if (frameKind === "instead") {
+  if (frameKind === "takeover-reply") {
     // This node probed the unresponsive holder, and another node replied. If that node is a candidate, it has taken
     // over. Otherwise its kernel may be replying by itself.
     //

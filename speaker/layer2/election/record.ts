@@ -58,7 +58,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
         return;
       }
       state.pendingRead = undefined;
-      applyVirtualIP(context, result.vip, "answer");
+      applyVirtualIP(context, result.vip, "response");
       if (pendingRead.reason === "peer-announced") reannounceIfHolder(context);
       return;
     default:
@@ -75,14 +75,14 @@ export function onWriteResult(context: ElectionContext, epoch: number, result: W
       state.retryAtMs = Math.min(state.retryAtMs, context.now);
       // A late response about an earlier object with the same name. Its record no longer applies.
       if (result.vip.meta.uid !== state.uid) return;
-      onVirtualIPObserved(context, result.vip, "answer");
+      onVirtualIPObserved(context, result.vip, "response");
       if (state.handOver?.epoch === epoch) state.handOver = { ...state.handOver, writtenByThisNode: true };
       return;
     case "refused":
     case "unknown":
       // Drop the intended write, and decide again after a fresh read.
       backOffApiCalls(context);
-      requestRead(context, "write-outcome");
+      requestRead(context, "refresh");
       return;
     default:
       assertNever(result);
@@ -99,7 +99,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   state.record = vip.holder;
   state.moveTo = requestedMoveTarget(vip);
   state.highestEpoch = Math.max(state.highestEpoch, epochOf(vip));
-  if (source === "answer") state.recordSource = source;
+  if (source === "response") state.recordSource = source;
   if (previous?.epoch === vip.holder?.epoch) return;
   state.recordSource = source;
   state.recordSeenMs = context.now;

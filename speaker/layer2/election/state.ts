@@ -99,7 +99,7 @@ export type ReadReason =
   /** An event had a lower epoch than one already seen: a lagging server, or a restored etcd. */
   | "lower-epoch"
   /** This node's copy of the record may be out of date, as after a write that was refused or got no response. */
-  | "write-outcome"
+  | "refresh"
   /** A peer announced an address that this node is announcing. */
   | "peer-announced"
   /** A peer probed an address that this node is announcing, so it may have read a different record. */
@@ -130,7 +130,7 @@ interface ObservedVirtualIP {
    * Where the record came from: the initial state, the watch (which may lag), or the response to a read or write by
    * this process.
    */
-  readonly recordSource: "start" | "watch" | "answer";
+  readonly recordSource: "start" | "watch" | "response";
   /** When this process first saw the record's epoch. */
   readonly recordSeenMs: number;
   /** The node that the user asked to move the address to; "" if none. */

@@ -66,7 +66,7 @@ export function applyFramesFirst(
 ): AddressState {
   if (state.announcing !== undefined || inputs.length < 2) return state;
   const context = createContext(state, view, placement, now);
-  for (const input of inputs) if (input.type === "heard") onFrameReceived(context, input.mac, input.how);
+  for (const input of inputs) if (input.type === "heard") onFrameReceived(context, input.mac, input.kind);
   return context.state;
 }
 
@@ -111,12 +111,12 @@ function applyInput(context: ElectionContext, input: Input): void {
       onProbeResult(context, input);
       return;
     case "heard":
-      onFrameReceived(context, input.mac, input.how);
+      onFrameReceived(context, input.mac, input.kind);
       return;
     case "lost":
       onDroppedByWorker(context);
       return;
-    case "back":
+    case "peer-returned":
       onPeerReturned(context);
       return;
     case "fenced":

@@ -37,7 +37,7 @@ export function takeOverNow(context: ElectionContext, iface: LocalInterface, rea
   // this node is about to announce anyway. Only refresh this node's copy once the API server responds.
   if (context.state.pendingRead !== undefined) {
     context.state.pendingRead = undefined;
-    requestRead(context, "write-outcome");
+    requestRead(context, "refresh");
   }
   announceBeforeRecord(context, iface, reason);
   recordTakeOver(context);

@@ -19,14 +19,14 @@ export type Input =
   /** The result of a probe of the address: the MACs that replied. `sent` is false if the probe could not be sent. */
   | { readonly type: "probed"; readonly id: number; readonly replies: readonly string[]; readonly sent: boolean }
   /** This node received a frame about the address from `mac`. */
-  | { readonly type: "heard"; readonly mac: string; readonly how: ClaimKind }
+  | { readonly type: "heard"; readonly mac: string; readonly kind: ClaimKind }
   /**
    * While this process was stalled, the host with this MAC announced the address. The worker has therefore stopped
    * replying for the address by itself.
    */
   | { readonly type: "lost"; readonly mac: string }
   /** A node that was unresponsive for a while is replying again. */
-  | { readonly type: "back" }
+  | { readonly type: "peer-returned" }
   /** This process stalled, so the worker has fenced itself. */
   | { readonly type: "fenced" }
   /** The view or the candidates changed, or a timer is due. */
@@ -77,7 +77,7 @@ export type Effect =
       readonly type: "condition";
       readonly name: string;
       readonly uid: string;
-      readonly claim: DesiredCondition;
+      readonly condition: DesiredCondition;
       /** The object's current conditions. */
       readonly conditions: readonly Condition[];
     }

@@ -292,22 +292,22 @@ export class Layer2Speaker {
     });
   }
 
-  /** Writes a condition to the VirtualIP's status. `effect.claim` is that condition, not a claim to the address. */
+  /** Writes a condition to the VirtualIP's status. `effect.condition` is that condition, not a claim to the address. */
   #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
     const { api, clock, log } = this.#options;
-    this.#otherLimiter.run(`condition ${effect.name} ${effect.claim.type}`, async () => {
+    this.#otherLimiter.run(`condition ${effect.name} ${effect.condition.type}`, async () => {
       try {
         await writeCondition(api, effect, new Date(clock.wallMs()).toISOString());
         recordCalls.inc({ call: "condition", result: "ok" });
-        const { type, status, reason, message } = effect.claim;
+        const { type, status, reason, message } = effect.condition;
         log.info({ vip: effect.name, condition: `${type}=${status}`, reason }, message);
         const vip = this.state.vips.get(effect.name);
-        if (vip !== undefined) this.#events.emitWarnings(vip, effect.claim);
+        if (vip !== undefined) this.#events.emitWarnings(vip, effect.condition);
       } catch (thrown) {
         // No retry here: the main loop requests the write again if the condition does not appear on the object.
         recordCalls.inc({ call: "condition", result: "failed" });
         log.warn(
-          { vip: effect.name, type: effect.claim.type, error: BerthError.from(thrown).message },
+          { vip: effect.name, type: effect.condition.type, error: BerthError.from(thrown).message },
           "Failed to update condition",
         );
       }

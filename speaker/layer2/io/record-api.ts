@@ -92,8 +92,8 @@ export async function writeRecord(
  * do not erase each other's conditions.
  */
 export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
-  const { name, uid, claim } = effect;
-  const condition = stampCondition(effect.conditions, claim, { nowText, observedGeneration: undefined });
+  const { name, uid, condition: desired } = effect;
+  const condition = stampCondition(effect.conditions, desired, { nowText, observedGeneration: undefined });
   const body = {
     apiVersion: API_VERSION,
     kind: "VirtualIP",
@@ -102,7 +102,7 @@ export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowT
     status: { conditions: [conditionJson(condition)] },
   };
   const path = apiPath(API_VERSION, "virtualips", { name, subresource: "status" });
-  await api.patch(path, "apply", body, { query: { fieldManager: conditionManager(claim.type), force: "true" } });
+  await api.patch(path, "apply", body, { query: { fieldManager: conditionManager(desired.type), force: "true" } });
 }
 
 export function conditionManager(type: string): string {

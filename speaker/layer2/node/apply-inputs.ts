@@ -175,18 +175,18 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
     case "probed": {
       const probe = state.probes.get(message.id);
       if (probe === undefined) {
-        const foreignMac = message.answers.find((mac) => !state.macOwners.has(mac));
+        const foreignMac = message.replies.find((mac) => !state.macOwners.has(mac));
         batch.state = { ...state, scan: onScanProbeResult(state.scan, message.id, message.sent, foreignMac, now) };
         return;
       }
       const probes = new Map(state.probes);
       probes.delete(message.id);
       batch.state = { ...state, probes };
-      queueInput(batch, probe.name, { type: "probed", id: probe.id, replies: message.answers, sent: message.sent });
+      queueInput(batch, probe.name, { type: "probed", id: probe.id, replies: message.replies, sent: message.sent });
       return;
     }
     case "heard":
-      queueInputByAddress(batch, message.address, { type: "heard", mac: message.mac, how: message.how });
+      queueInputByAddress(batch, message.address, { type: "heard", mac: message.mac, kind: message.kind });
       return;
     case "lost":
       for (const entry of message.addresses)
@@ -201,24 +201,24 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
       return;
     case "announced":
       for (const entry of message.entries)
-        queueInputByAddress(batch, entry.address, { type: "heard", mac: entry.mac, how: "announcement" });
+        queueInputByAddress(batch, entry.address, { type: "heard", mac: entry.mac, kind: "announcement" });
       return;
-    case "met":
+    case "peer-reached":
       onPeerReached(batch, pathKey(message.node, message.interface));
       return;
-    case "hearing": {
-      const sinceMs = now - message.quietMs;
-      const connectivity = onConnectivityChanged(state.connectivity, message.interface, message.hears, sinceMs);
+    case "connectivity": {
+      const sinceMs = now - message.sinceLastReplyMs;
+      const connectivity = onConnectivityChanged(state.connectivity, message.interface, message.connected, sinceMs);
       batch.state = { ...state, connectivity };
       return;
     }
-    case "one-segment":
+    case "same-segment":
       batch.state = { ...state, sameSegmentPairs: addSameSegmentPair(state.sameSegmentPairs, message.interfaces) };
       return;
     case "verdict":
       batch.state = { ...state, verdicts: onVerdict(state, message, now) };
       return;
-    case "back":
+    case "peer-returned":
       onPeerReturned(batch, message.node, message.interface);
       return;
     case "ready":
@@ -272,7 +272,7 @@ function onPeerReturned(batch: Batch, node: string, ownInterface: string): void 
   const brokenPaths = withoutPath(state.brokenPaths, key);
   batch.state = { ...state, verdicts: withoutPath(state.verdicts, key), brokenPaths };
   for (const address of state.addresses.values()) {
-    if (address.announcing?.interface === ownInterface) queueInput(batch, address.name, { type: "back" });
+    if (address.announcing?.interface === ownInterface) queueInput(batch, address.name, { type: "peer-returned" });
   }
 }
 

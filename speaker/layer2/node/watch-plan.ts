@@ -143,7 +143,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
       const announcedAddresses = holderEntry?.addresses ?? [];
       // A peer without carrier on this segment cannot reply here, so it is no voter, even if it renews its Lease over
       // another network.
-      const countsForQuorum = peer.countsForQuorum && peerInterface.carrier;
+      const isVoter = peer.isVoter && peerInterface.carrier;
       const reportedUsGone = state.brokenPaths.has(pathKey(node, own.name));
       hosts.set(`${node} ${mac}`, {
         node,
@@ -151,7 +151,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
         bondMacs,
         ...peerNodeAddresses,
         vips: announcedAddresses,
-        countsForQuorum,
+        isVoter,
         reportedUsGone,
       });
     }
@@ -159,11 +159,11 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   for (const { node, mac, addresses } of holdersHere) {
     // The holder's Lease is gone or now lists another MAC. Keep probing the recorded one.
     if (hosts.has(`${node} ${mac}`)) continue;
-    const withoutLeaseInfo = { address4: "", linkLocal: "", countsForQuorum: false, reportedUsGone: false };
+    const withoutLeaseInfo = { address4: "", linkLocal: "", isVoter: false, reportedUsGone: false };
     hosts.set(`${node} ${mac}`, { node, mac, ...withoutLeaseInfo, vips: addresses });
   }
   const all = [...hosts.values()];
-  const voters = new Set(all.filter((host) => host.countsForQuorum).map((host) => host.node));
+  const voters = new Set(all.filter((host) => host.isVoter).map((host) => host.node));
   const nonVotingHolders = all.filter((host) => host.vips.length > 0 && !voters.has(host.node));
   const nonVoters = new Set(nonVotingHolders.map((host) => host.node));
   const watched = nodesWatchedBy(state.node, [...voters], [...nonVoters]);
@@ -183,7 +183,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
 
 /** A gateway is not a node, so its name is "". Its replies prove that this node's own link works. */
 function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): TargetPlan {
-  return { node: "", mac: "", ...gateway, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false };
+  return { node: "", mac: "", ...gateway, vips: [], watched: false, isVoter: true, reportedUsGone: false };
 }
 
 /**

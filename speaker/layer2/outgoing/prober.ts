@@ -44,7 +44,7 @@ interface Probe {
   /** When the next frame is due or, after the last one, when the probe ends. */
   readonly dueAt: number;
   /** The MACs that have replied. */
-  readonly answers: readonly string[];
+  readonly replies: readonly string[];
 }
 
 export interface ProberState {
@@ -83,7 +83,7 @@ export interface ProbeReply {
 /** Requests and replies are batched per loop iteration, so that a step makes one pass over the probes. */
 export type ProberInput =
   | { readonly type: "probe"; readonly requests: readonly ProbeRequest[] }
-  | { readonly type: "answers"; readonly answers: readonly ProbeReply[] }
+  | { readonly type: "replies"; readonly replies: readonly ProbeReply[] }
   /**
    * Sending failed on this interface or, if `interface` is undefined, received frames were lost on all interfaces. The
    * affected probes end with `sent: false`, meaning that the lack of a reply proves nothing.
@@ -98,7 +98,7 @@ export type ProberEffect =
       readonly id: number;
       readonly address: string;
       /** The MACs that replied. */
-      readonly answers: readonly string[];
+      readonly replies: readonly string[];
       /** False if the probe was refused or could not be completed, so that the lack of a reply proves nothing. */
       readonly sent: boolean;
     };
@@ -118,8 +118,8 @@ export function stepProber(state: ProberState, input: ProberInput, now: number):
   switch (input.type) {
     case "probe":
       return startProbes(state, input.requests, now);
-    case "answers":
-      return applyReplies(state, input.answers, now);
+    case "replies":
+      return applyReplies(state, input.replies, now);
     case "failed":
       return failProbes(state, input.interface, now);
     case "tick":
@@ -133,28 +133,28 @@ function startProbes(state: ProberState, requests: readonly ProbeRequest[], now:
   const probes = new Map(state.probes);
   const refused: ProberEffect[] = [];
   for (const { id, address, interface: name, to, from } of requests) {
-    const probe = { id, address, interface: name, to, from, sentCount: 0, dueAt: now, answers: [] };
+    const probe = { id, address, interface: name, to, from, sentCount: 0, dueAt: now, replies: [] };
     if (probes.size < MAX_CONCURRENT_PROBES) probes.set(id, probe);
-    else refused.push({ type: "probed", id, address, answers: [], sent: false });
+    else refused.push({ type: "probed", id, address, replies: [], sent: false });
   }
   return advanceProbes({ ...state, probes }, now, refused);
 }
 
-function applyReplies(state: ProberState, answers: readonly ProbeReply[], now: number): ProberStep {
-  const allMacs = groupMacs(answers);
-  const macsForUnicast = groupMacs(answers.filter(({ isDetectorReply }) => !isDetectorReply));
+function applyReplies(state: ProberState, replies: readonly ProbeReply[], now: number): ProberStep {
+  const allMacs = groupMacs(replies);
+  const macsForUnicast = groupMacs(replies.filter(({ isDetectorReply }) => !isDetectorReply));
   const probes = new Map(state.probes);
   for (const probe of state.probes.values()) {
     const macs = (probe.to === undefined ? allMacs : macsForUnicast).get(`${probe.interface} ${probe.address}`);
-    if (macs !== undefined) probes.set(probe.id, { ...probe, answers: [...macs] });
+    if (macs !== undefined) probes.set(probe.id, { ...probe, replies: [...macs] });
   }
   return advanceProbes({ ...state, probes }, now, []);
 }
 
 /** Groups the replying MACs by interface and address. */
-function groupMacs(answers: readonly ProbeReply[]): ReadonlyMap<string, ReadonlySet<string>> {
+function groupMacs(replies: readonly ProbeReply[]): ReadonlyMap<string, ReadonlySet<string>> {
   const macs = new Map<string, Set<string>>();
-  for (const reply of answers) {
+  for (const reply of replies) {
     const key = `${reply.interface} ${reply.address}`;
     const known = macs.get(key) ?? new Set();
     if (known.size < MAX_REPLIES) macs.set(key, known.add(reply.mac));
@@ -168,7 +168,7 @@ function failProbes(state: ProberState, name: string | undefined, now: number): 
   for (const probe of state.probes.values()) {
     if (name !== undefined && probe.interface !== name) continue;
     probes.delete(probe.id);
-    effects.push({ type: "probed", id: probe.id, address: probe.address, answers: probe.answers, sent: false });
+    effects.push({ type: "probed", id: probe.id, address: probe.address, replies: probe.replies, sent: false });
   }
   return advanceProbes({ ...state, probes }, now, effects);
 }
@@ -202,8 +202,8 @@ function advanceProbes(state: ProberState, now: number, earlierEffects: readonly
 function advanceProbe(probe: Probe, hasToken: boolean, now: number, effects: ProberEffect[]): Probe | undefined {
   const { id, address, to, from } = probe;
   const hasTimedOut = probe.sentCount === (to === undefined ? BROADCAST_PROBES : UNICAST_PROBES) && probe.dueAt <= now;
-  if (probe.answers.length > 0 || hasTimedOut) {
-    effects.push({ type: "probed", id, address, answers: probe.answers, sent: true });
+  if (probe.replies.length > 0 || hasTimedOut) {
+    effects.push({ type: "probed", id, address, replies: probe.replies, sent: true });
     return undefined;
   }
   if (probe.dueAt > now || !hasToken) return probe;

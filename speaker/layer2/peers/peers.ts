@@ -13,12 +13,12 @@ export interface Peer extends ClusterNode {
   /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * See `TargetPlan.countsForQuorum`.
+   * Whether the peer counts towards the majority in a network partition, and is relied on to watch other nodes.
    *
    * This is normally true if `lease` is "fresh". But while this node cannot reach the API server, `lease` is "fresh"
    * even for a Lease that had already expired. That peer does not count until it renews its Lease.
    */
-  readonly countsForQuorum: boolean;
+  readonly isVoter: boolean;
   /** The L2 segment of each of its interfaces, where known. */
   readonly segments: Readonly<Record<string, string>>;
   /** The Lease's content as one string, to detect cheaply that a renewal changed nothing. */
@@ -79,14 +79,14 @@ export function evaluatePeers(sources: Omit<PeerSources, "peers">, before: PeerS
  * not delivered it. It is then assumed to be fresh.
  */
 function withoutLease(canEvaluateLeases: boolean): Omit<Peer, keyof ClusterNode> {
-  return { lease: canEvaluateLeases ? "none" : "fresh", countsForQuorum: false, segments: {}, leaseFingerprint: "" };
+  return { lease: canEvaluateLeases ? "none" : "fresh", isVoter: false, segments: {}, leaseFingerprint: "" };
 }
 
 function isSamePeerState(left: Peer, right: Omit<Peer, "speaker">): boolean {
   return (
     left.leaseFingerprint === right.leaseFingerprint &&
     left.lease === right.lease &&
-    left.countsForQuorum === right.countsForQuorum &&
+    left.isVoter === right.isVoter &&
     left.node === right.node
   );
 }
@@ -101,16 +101,16 @@ function evaluatePeerWithLease(
   const previousLease = before.peerLeases.peers.get(name)?.lease;
   const currentLease = peerLeases.peers.get(name)?.lease as SpeakerLease;
   const lease = leaseStatus(peerLeases, name, now);
-  const countsForQuorum =
+  const isVoter =
     lease === "fresh" &&
-    (previousLease === undefined || isRenewed(previousLease, currentLease) || known?.countsForQuorum !== false);
+    (previousLease === undefined || isRenewed(previousLease, currentLease) || known?.isVoter !== false);
   const leaseFingerprint =
     known !== undefined && previousLease === currentLease ? known.leaseFingerprint : fingerprintLease(currentLease);
   const evaluated = {
     name,
     node: nodes.get(name),
     lease,
-    countsForQuorum,
+    isVoter,
     segments: currentLease.nodeInfo.segments,
     leaseFingerprint,
   };

@@ -15,7 +15,7 @@ import { pathKey } from "./path.ts";
 import { type Peers, peerInstance } from "./peers.ts";
 
 /** A verdict on one peer as seen through one interface, and whether this node may act on it. */
-export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "quietMs"> {
+export interface EvaluatedVerdict extends Omit<Verdict, "addresses" | "sinceLastReplyMs"> {
   /** The unresponsive addresses. If the node is gone, all its addresses are affected regardless of this set. */
   readonly addresses: ReadonlySet<string>;
   /** The ID of the peer's speaker process that the verdict is about. */
@@ -63,7 +63,7 @@ export function onVerdict(
     addresses: new Set(verdict.addresses),
     instance,
     sinceMs: continues ? before.sinceMs : now,
-    lastReplyMs: now - verdict.quietMs,
+    lastReplyMs: now - verdict.sinceLastReplyMs,
     reportedMs: now,
     actionable: false,
     brokenPath: undefined,
@@ -137,13 +137,13 @@ function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, nod
  * have no majority. They then act on the second failure only when the first node's Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {
-  const { node, seen, stations } = verdict;
+  const { node, reachableVoters, voters } = verdict;
   if (!isUnreachable(verdict)) return true;
   if (isLocallyIsolated(verdict)) return false;
   if (!hasNoWitness(verdict)) {
-    if (!hasFreshLease(state, node) || seen * 2 > stations) return true;
+    if (!hasFreshLease(state, node) || reachableVoters * 2 > voters) return true;
   }
-  return stations <= 2 && hasMissedRenewal(state.peerLeases, node, now);
+  return voters <= 2 && hasMissedRenewal(state.peerLeases, node, now);
 }
 
 /**
@@ -155,13 +155,13 @@ export function isUnreachable({ kind, isKernelUnknown }: EvaluatedVerdict): bool
 }
 
 /** No other host replies to this node. */
-function hasNoWitness({ seen, beside }: EvaluatedVerdict): boolean {
-  return seen + beside <= 1;
+function hasNoWitness({ reachableVoters, reachableNonVoters }: EvaluatedVerdict): boolean {
+  return reachableVoters + reachableNonVoters <= 1;
 }
 
 /** No host replies, although a voter other than the failed peer was probed. */
 function isLocallyIsolated(verdict: EvaluatedVerdict): boolean {
-  return hasNoWitness(verdict) && verdict.stations > 2;
+  return hasNoWitness(verdict) && verdict.voters > 2;
 }
 
 /**

@@ -51,12 +51,12 @@ import { hasMac } from "./mac-set.ts";
 /**
  * The kind of frame that another host sent about an address:
  * - "announcement": a gratuitous ARP or unsolicited NA.
- * - "answer": a reply for the address.
+ * - "reply": a reply for the address.
  * - "probe": a duplicate address probe.
- * - "instead": a reply to the failure detector from an unexpected node. The detector probed an address of unresponsive
- *   node A, and node B replied because it has taken the address over.
+ * - "takeover-reply": a reply to the failure detector from an unexpected node. The detector probed an address of
+ *   unresponsive node A, and node B replied because it has taken the address over.
  */
-export type ClaimKind = "announcement" | "answer" | "probe" | "instead";
+export type ClaimKind = "announcement" | "reply" | "probe" | "takeover-reply";
 
 export type ResponderDrop =
   | EthernetDrop
@@ -182,7 +182,7 @@ function isKernelSolicitation(bytes: Uint8Array, offset: number): boolean {
 export interface AddressClaim {
   readonly indexed: IndexedAddress;
   readonly mac: string;
-  readonly how: ClaimKind;
+  readonly kind: ClaimKind;
   /**
    * The frame is a reply, and the request had a sender IP address. The probes with which this node checks that its
    * peers are alive have one. Duplicate address probes do not (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
@@ -217,11 +217,11 @@ function detectArpClaim(index: AddressIndex, bytes: Uint8Array, offset: number, 
   // address.
   if (isProbe && isUnicast) return undefined;
   const mac = macText(bytes, offset + ARP_SENDER_MAC_OFFSET);
-  if (isProbe) return { indexed, mac, how: "probe", isDetectorReply: false };
+  if (isProbe) return { indexed, mac, kind: "probe", isDetectorReply: false };
   // A unicast reply responds to a request. Any other use of the sender field announces the address.
   const isReply = read16(bytes, offset + ARP_OPERATION_OFFSET) === ARP_REPLY && isUnicast;
   const isDetectorReply = isReply && !isZero(bytes, offset + ARP_TARGET_IP_OFFSET, 4);
-  return { indexed, mac, how: isReply ? "answer" : "announcement", isDetectorReply };
+  return { indexed, mac, kind: isReply ? "reply" : "announcement", isDetectorReply };
 }
 
 function detectNdClaim(index: AddressIndex, bytes: Uint8Array, offset: number, end: number): AddressClaim | undefined {
@@ -232,11 +232,11 @@ function detectNdClaim(index: AddressIndex, bytes: Uint8Array, offset: number, e
   const indexed = findV6(index, bytes, icmpOffset + ND_TARGET_OFFSET);
   if (indexed === undefined || validateNd(bytes, offset, end) !== undefined) return undefined;
   const sourceOffset = offset - ETHERNET_HEADER_BYTES + ETHERNET_SOURCE_OFFSET;
-  if (!isAdvertisement) return { indexed, mac: macText(bytes, sourceOffset), how: "probe", isDetectorReply: false };
+  if (!isAdvertisement) return { indexed, mac: macText(bytes, sourceOffset), kind: "probe", isDetectorReply: false };
   const optionOffset = findLinkLayerOption(bytes, offset, TARGET_LINK_LAYER);
   const solicited = ((bytes[icmpOffset + ND_FLAGS_OFFSET] as number) & FLAG_SOLICITED) !== 0;
   const mac = macText(bytes, optionOffset < 0 ? sourceOffset : optionOffset);
-  return { indexed, mac, how: solicited ? "answer" : "announcement", isDetectorReply: solicited };
+  return { indexed, mac, kind: solicited ? "reply" : "announcement", isDetectorReply: solicited };
 }
 
 /** A broadcast or multicast request for an indexed address. */

@@ -97,7 +97,7 @@ export class ConflictMonitor {
     const isTakeOver = claimKind === "announcement" && isPeer;
     if (isTakeOver) this.#lostDuringStall?.set(address, { address, mac });
     if (!this.#limiter.tryAcquire(address, claimKind, isPeer, now)) return false;
-    this.#post({ type: "heard", address, interface: interfaceName, mac, how: claimKind });
+    this.#post({ type: "heard", address, interface: interfaceName, mac, kind: claimKind });
     const isNew = now < (this.#heldSince.get(address) ?? now) + NEW_ADDRESS_GRACE_MS;
     if (isTakeOver && this.#lostDuringStall === undefined && !isNew && !this.#unacknowledged.has(address))
       this.#unacknowledged.set(address, { mac, dueAt: now + MAIN_ACK_TIMEOUT_MS });

@@ -124,12 +124,13 @@ export class DetectorRunner {
   #report(effect: DetectorEffect, now: number): void {
     if (effect.type === "send-probe") return;
     // Replies can be forged at any rate, so these reports are rate-limited. They count against the limit for peers.
-    if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.how, true, now)) {
+    if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.kind, true, now)) {
       this.#counters.add("heard-not-told");
       return;
     }
-    if (effect.type !== "met" && effect.type !== "hearing")
-      this.#counters.add(effect.type === "verdict" ? "verdicts" : effect.type);
+    if (effect.type === "verdict") this.#counters.add("verdicts");
+    if (effect.type === "peer-returned") this.#counters.add("back");
+    if (effect.type === "heard") this.#counters.add("heard");
     this.#post(effect.type === "verdict" ? { type: "verdict", ...effect.verdict } : effect);
   }
 }

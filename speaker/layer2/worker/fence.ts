@@ -47,7 +47,7 @@ export interface LostAddress {
 
 export type FenceInput =
   /** A loop iteration begins. This must be its first input. */
-  | { readonly type: "turn" }
+  | { readonly type: "iteration" }
   /**
    * All frames that queued up during the gap have been read. `dropped` is the number that did not fit in the queues.
    */
@@ -101,7 +101,7 @@ export function isUneventfulIteration(state: FenceState, loopAt: number, now: nu
 
 export function stepFence(state: FenceState, input: FenceInput, now: number): FenceStep {
   switch (input.type) {
-    case "turn":
+    case "iteration":
       return onIteration(state, now);
     case "drained":
       return onDrained(state, input.dropped, input.announced, now);

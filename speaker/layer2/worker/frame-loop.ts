@@ -47,7 +47,7 @@ const MAX_POLL_MS = 50;
 /** Further messages wait for the next iteration. */
 const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;
-const ITERATION_INPUT: FenceInput = { type: "turn" };
+const ITERATION_INPUT: FenceInput = { type: "iteration" };
 
 export class FrameLoop {
   readonly #port: MessagePort;
@@ -282,22 +282,22 @@ export class FrameLoop {
 
   /** Handles a frame from another host about an indexed address. */
   #onClaim(iface: OpenInterface, claim: AddressClaim): void {
-    const { indexed, mac, how, isDetectorReply } = claim;
+    const { indexed, mac, kind, isDetectorReply } = claim;
     if (this.#sockets.isOwnMac(mac)) {
       this.#counters.add("own-frame");
       return;
     }
     const { address } = indexed;
     const observed = { address, interface: iface.name, mac };
-    if (how !== "probe") this.#probeReplies.push({ ...observed, isDetectorReply });
-    if (how === "answer") this.#detector.onReply(observed);
+    if (kind !== "probe") this.#probeReplies.push({ ...observed, isDetectorReply });
+    if (kind === "reply") this.#detector.onReply(observed);
     const isHeld = indexed.interfaces.length > 0;
     const isPeer = this.#detector.isPeer(mac);
-    if (how === "announcement" && indexed.reportAnnouncements && !isHeld)
+    if (kind === "announcement" && indexed.reportAnnouncements && !isHeld)
       this.#announcements.add(observed, isPeer, this.#now);
     if (!isHeld) return;
     this.#counters.add("heard");
-    if (!this.#conflicts.onClaim(observed, how, isPeer, this.#now)) this.#counters.add("heard-not-told");
+    if (!this.#conflicts.onClaim(observed, kind, isPeer, this.#now)) this.#counters.add("heard-not-told");
   }
 
   /**

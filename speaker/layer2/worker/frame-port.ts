@@ -103,7 +103,7 @@ export class FramePort {
     if (message.type === "lost") this.#lossSeen = message.loss;
     // The worker has reported another host's announcement, and waits for a sign of life from this thread. Without a
     // prompt one, it assumes that this thread has stalled, and stops replying for the address.
-    if (message.type === "heard" && message.how === "announcement") this.send({ type: "main-alive" });
+    if (message.type === "heard" && message.kind === "announcement") this.send({ type: "main-alive" });
     this.#callback(message);
   }
 

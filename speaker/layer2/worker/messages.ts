@@ -74,14 +74,14 @@ export type FromWorker =
   /** From now on no frame is sent for an address that is not in this generation of the table. */
   | { readonly type: "applied"; readonly generation: number }
   /**
-   * The result of a probe. `answers` lists the MACs that replied, in order and without duplicates or this node's own.
+   * The result of a probe. `replies` lists the MACs that replied, in order and without duplicates or this node's own.
    * `sent` is false if the probe could not be carried out, in which case an empty list proves nothing.
    */
   | {
       readonly type: "probed";
       readonly id: number;
       readonly address: string;
-      readonly answers: readonly string[];
+      readonly replies: readonly string[];
       readonly sent: boolean;
     }
   /**
@@ -93,7 +93,7 @@ export type FromWorker =
       readonly address: string;
       readonly interface: string;
       readonly mac: string;
-      readonly how: ClaimKind;
+      readonly kind: ClaimKind;
     }
   /**
    * Other hosts announced addresses that this node does not hold. Repeats from the same MAC are reported once a second.
@@ -105,16 +105,21 @@ export type FromWorker =
    * A peer or gateway replies again after a `verdict`, or after missing at least four probes in a row over 1.5 s or
    * more. `node` is "" for a gateway.
    */
-  | { readonly type: "back"; readonly node: string; readonly interface: string }
+  | { readonly type: "peer-returned"; readonly node: string; readonly interface: string }
   /** Whether any host replies on the interface. Sent on the first reply and on each change. */
-  | { readonly type: "hearing"; readonly interface: string; readonly hears: boolean; readonly quietMs: number }
+  | {
+      readonly type: "connectivity";
+      readonly interface: string;
+      readonly connected: boolean;
+      readonly sinceLastReplyMs: number;
+    }
   /** A peer has replied to a probe on this interface for the first time. */
-  | { readonly type: "met"; readonly node: string; readonly interface: string }
+  | { readonly type: "peer-reached"; readonly node: string; readonly interface: string }
   /**
    * A frame sent on one of these interfaces arrived on the other, so they are on the same segment. The names are
    * sorted. Sent again after the links change.
    */
-  | { readonly type: "one-segment"; readonly interfaces: readonly [string, string] }
+  | { readonly type: "same-segment"; readonly interfaces: readonly [string, string] }
   /**
    * The worker sends no replies until `resume`. `gapMs` is how long it or the main thread stalled, and `fence` is a
    * sequence number.

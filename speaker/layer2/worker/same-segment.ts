@@ -32,7 +32,7 @@ export class SameSegmentDetector {
     if (this.#reportedPairs.has(pair)) return;
     if (this.#wasReceivedRecently(`${sender} ${receiver}`, now)) {
       this.#reportedPairs.add(pair);
-      this.#postToMainThread({ type: "one-segment", interfaces });
+      this.#postToMainThread({ type: "same-segment", interfaces });
       return;
     }
     // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.

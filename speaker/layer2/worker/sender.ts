@@ -49,9 +49,9 @@ export class FrameSender {
     this.#stepProber({ type: "probe", requests }, now);
   }
 
-  onReplies(answers: readonly ProbeReply[], now: number): void {
+  onReplies(replies: readonly ProbeReply[], now: number): void {
     // Most replies are for the failure detector, and arrive while no address is being probed.
-    if (this.#prober.probes.size > 0) this.#stepProber({ type: "answers", answers }, now);
+    if (this.#prober.probes.size > 0) this.#stepProber({ type: "replies", replies }, now);
   }
 
   /** Fails all probes in progress. Called when this node may have missed incoming frames, and with them the replies. */

@@ -61,7 +61,7 @@ async function measureDeaths(cluster: Cluster, shape: Shape): Promise<void> {
   const [deaths, expiries]: [number[], number[]] = [[], []];
   for (const [node, indexes] of victims) {
     cluster.dead.add(node);
-    const witnesses = { seen: 4, stations: 5, beside: 0, quietMs: 300 };
+    const witnesses = { reachableVoters: 4, voters: 5, reachableNonVoters: 0, sinceLastReplyMs: 300 };
     const verdict = worker({ type: "verdict", node, interface: "eth0", kind: "gone", addresses: [], ...witnesses });
     deaths.push(await cluster.step([verdict]));
     const announced = new Set(cluster.speaker.state.table.map(({ address }) => address));

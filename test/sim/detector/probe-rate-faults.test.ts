@@ -66,7 +66,7 @@ describe("the probe rate stays bounded while every node detects a dead node with
     for (const { atMs, verdict } of first.values()) {
       expect(atMs).toBeLessThanOrEqual(DETECTION_MS);
       expect(verdict).toMatchObject({ node: "n1", kind: "gone" });
-      expect(2 * verdict.seen).toBeGreaterThan(verdict.stations);
+      expect(2 * verdict.reachableVoters).toBeGreaterThan(verdict.voters);
     }
   });
 });

@@ -31,7 +31,7 @@ export function buildSegmentPlan(name: string, names: readonly string[], heldBy:
     linkLocal: linkLocalOf(node),
     vips: heldBy.get(node) ?? [],
     watched: watched.has(node),
-    countsForQuorum: true,
+    isVoter: true,
     reportedUsGone: false,
   }));
   return { interface: INTERFACE, address4: addressOf(name), linkLocal: linkLocalOf(name), targets: stations };

@@ -26,7 +26,7 @@ export class ReceivedFrames {
   /** When each node last replied to this node's probe, by address and node. Bounded by the number of both. */
   readonly #repliedMs = new Map<string, Map<string, number>>();
 
-  record(type: "announcement" | "answer", address: string, node: string, now: number): void {
+  record(type: "announcement" | "reply", address: string, node: string, now: number): void {
     if (node === "") return;
     if (type === "announcement") this.#announcers.set(address, { node, atMs: now });
     else this.#recordReply(address, node, now);

@@ -2,7 +2,7 @@
 export type Frame = ClaimFrame | RequestFrame;
 
 export interface ClaimFrame {
-  readonly type: "announcement" | "answer";
+  readonly type: "announcement" | "reply";
   /** The interface that received it. */
   readonly iface: string;
   readonly address: string;

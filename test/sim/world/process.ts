@@ -299,7 +299,7 @@ export class SimProcess {
 
   #onWorker(message: FromWorker): void {
     if (message.type === "lost") this.#lossSeen = message.loss;
-    if (message.type === "heard" && message.how === "announcement") this.worker.receive({ type: "main-alive" });
+    if (message.type === "heard" && message.kind === "announcement") this.worker.receive({ type: "main-alive" });
     this.post({ type: "worker", message });
   }
 

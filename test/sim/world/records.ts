@@ -7,12 +7,12 @@ import type { SimProcess } from "./process.ts";
 type ConditionEffect = Extract<SpeakerEffect, { type: "condition" }>;
 
 /** Server-side apply of one type of condition; the others stay. */
-export function postCondition(api: SimApi, by: string, { claim, name, uid }: ConditionEffect): void {
+export function postCondition(api: SimApi, by: string, { condition: desired, name, uid }: ConditionEffect): void {
   const act = (): void => {
     const vip = api.vips.get(name);
     if (vip === undefined || vip.meta.uid !== uid) return;
-    const others = vip.conditions.filter((existing) => existing.type !== claim.type);
-    const condition = { ...claim, lastTransitionTime: "", observedGeneration: undefined };
+    const others = vip.conditions.filter((existing) => existing.type !== desired.type);
+    const condition = { ...desired, lastTransitionTime: "", observedGeneration: undefined };
     api.putVip({ ...vip, conditions: [...others, condition] });
   };
   api.call(by, act, () => {});

@@ -66,7 +66,7 @@ export class SimSender {
   probe(input: ProberInput): void {
     const { timeline, networks, node, post, onReply } = this.#options;
     // No probe is pending, so replies can be ignored.
-    if (input.type === "answers" && this.#prober.probes.size === 0) return;
+    if (input.type === "replies" && this.#prober.probes.size === 0) return;
     const { state, effects, wakeAt } = stepProber(this.#prober, input, timeline.now);
     this.#prober = state;
     this.#proberAt = wakeAt ?? Number.POSITIVE_INFINITY;

@@ -60,7 +60,7 @@ export class SimWorker {
     this.node = options.node;
     this.#fence = createFence(options.timeline.now);
     const onReply = (on: string, address: string, mac: string, toQuestion: boolean): void =>
-      this.#receive({ type: "answer", iface: on, address, mac, isDetectorReply: toQuestion });
+      this.#receive({ type: "reply", iface: on, address, mac, isDetectorReply: toQuestion });
     this.#detector = new SimDetector({ ...options, onReply });
     this.#sender = new SimSender({ ...options, onReply, isAnnouncing: (address) => this.isAnnouncing(address) });
     for (const network of options.networks.values()) network.workers.add(this);
@@ -97,7 +97,7 @@ export class SimWorker {
     // The fence has not been checked yet, and the real worker replies to nothing before that.
     if (mutation.repliesToBacklog === true) replyToAll(this.#queue.frames, (address) => this.#held.has(address));
     this.#frozen = false;
-    this.#step({ type: "turn" });
+    this.#step({ type: "iteration" });
     for (const frame of this.#queue.take().frames) this.#read(frame);
     while (this.#messages.length > 0) this.#readMessage();
     this.#runTimers();
@@ -165,7 +165,7 @@ export class SimWorker {
   /** The real loop would have kept iterating between events, so the fence must not see a stall. */
   #turn(): void {
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
-    this.#step({ type: "turn" });
+    this.#step({ type: "iteration" });
   }
 
   #step(input: FenceInput): void {
@@ -203,7 +203,7 @@ export class SimWorker {
     this.#step({ type: "drained", dropped, announced: this.#conflicts.endBacklog() });
     if (!mayReply(this.#fence)) return;
     const answers = frames.flatMap((frame) =>
-      frame.type === "answer" ? [{ interface: frame.iface, address: frame.address, mac: frame.mac }] : [],
+      frame.type === "reply" ? [{ interface: frame.iface, address: frame.address, mac: frame.mac }] : [],
     );
     this.#detector.step({ type: "heard", replies: answers, alarms: [] });
   }
@@ -233,7 +233,7 @@ export class SimWorker {
           });
         }
         break;
-      case "answer":
+      case "reply":
         this.#onClaim(frame);
         this.#detector.step({ type: "heard", replies: [{ interface: iface, address, mac: frame.mac }], alarms: [] });
         break;
@@ -246,7 +246,7 @@ export class SimWorker {
 
   #onClaim({ iface, address, mac, type, isDetectorReply = false }: ClaimFrame): void {
     const { timeline, post } = this.#options;
-    this.#sender.probe({ type: "answers", answers: [{ address, interface: iface, mac, isDetectorReply }] });
+    this.#sender.probe({ type: "replies", replies: [{ address, interface: iface, mac, isDetectorReply }] });
     this.received.record(type, address, this.#options.networks.get(iface)?.nodeOf(mac) ?? "", timeline.now);
     const isPeer = this.#peers.has(mac);
     if (this.#held.has(address))

@@ -69,7 +69,7 @@ describe("fencing", () => {
   const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", vips: [] };
   /** Sets the peers, so that the test host counts as a cluster node. Without arguments there are none. */
   const watch = (...peers: readonly (typeof PEER)[]) => {
-    const stations = peers.map((one) => ({ ...one, watched: false, countsForQuorum: true, reportedUsGone: false }));
+    const stations = peers.map((one) => ({ ...one, watched: false, isVoter: true, reportedUsGone: false }));
     sendToWorker({
       type: "watch",
       plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", targets: stations }] },
@@ -102,7 +102,7 @@ describe("fencing", () => {
     });
     expect(await requestArp(VIP4)).toHaveLength(1);
     expect(await requestArp(VIP4_B)).toHaveLength(1);
-    const heard = { type: "heard", interface: "eth0", mac: stranger, how: "announcement" };
+    const heard = { type: "heard", interface: "eth0", mac: stranger, kind: "announcement" };
     expect(agent.messages.slice(said)).toEqual(
       expect.arrayContaining([
         { ...heard, address: VIP4 },

@@ -108,8 +108,8 @@ describe("neighbour solicitations", () => {
     ],
   ];
   test.each(CASES)("%s", async (_what, frame, to, expected) => {
-    const answers = (await requestNd(frame)).filter(({ message }) => message.target === VIP6);
-    expect(answers).toEqual([{ to, message: { type: "advertisement", ...advertised, ...expected } }]);
+    const replies = (await requestNd(frame)).filter(({ message }) => message.target === VIP6);
+    expect(replies).toEqual([{ to, message: { type: "advertisement", ...advertised, ...expected } }]);
   });
   test("ignores a solicitation for another address", async () => {
     const frame = solicitation("33:33:ff:00:02:00", {
@@ -167,7 +167,7 @@ describe("announcements", () => {
     testHost.send(frameOf((out) => writeAnnouncement("advertisement", VIP6, CLIENT_MAC, out, 0)));
     for (const address of [VIP4, VIP6]) {
       const heard = await agent.waitFor((m) => m.type === "heard" && m.address === address, from);
-      expect(heard).toMatchObject({ how: "announcement", mac: CLIENT_MAC });
+      expect(heard).toMatchObject({ kind: "announcement", mac: CLIENT_MAC });
     }
   });
 });
@@ -181,30 +181,30 @@ describe("probes", () => {
     [1, "192.0.2.9"],
     [2, "2001:db8::9"],
   ])("%i: the owner of %s replies", async (id, address) => {
-    expect(await probe(id, address)).toMatchObject({ answers: [CLIENT_MAC], sent: true });
+    expect(await probe(id, address)).toMatchObject({ replies: [CLIENT_MAC], sent: true });
   });
   test.each([
     [3, FREE4],
     [4, FREE6],
   ])("%i: no host has %s", async (id, address) => {
-    expect(await probe(id, address)).toMatchObject({ answers: [], sent: true });
+    expect(await probe(id, address)).toMatchObject({ replies: [], sent: true });
   });
   test.each([
     [7, "192.0.2.9", CLIENT_MAC, [CLIENT_MAC]],
     [8, "2001:db8::9", CLIENT_MAC, [CLIENT_MAC]],
     [9, "192.0.2.9", "02:00:00:00:00:99", []],
     [10, "2001:db8::9", "02:00:00:00:00:99", []],
-  ])("%i: probes %s by unicast to %s", async (id, address, to, answers) => {
-    expect(await probe(id, address, to)).toMatchObject({ answers, sent: true });
+  ])("%i: probes %s by unicast to %s", async (id, address, to, replies) => {
+    expect(await probe(id, address, to)).toMatchObject({ replies, sent: true });
   });
   test.each([
     [11, "192.0.2.9", "192.0.2.1", [CLIENT_MAC]],
     [12, "2001:db8::9", linkLocalOf, [CLIENT_MAC]],
     [13, FREE4, "192.0.2.1", []],
     [14, FREE6, linkLocalOf, []],
-  ])("%i: probes %s with an ordinary request from a source address", async (id, address, source, answers) => {
+  ])("%i: probes %s with an ordinary request from a source address", async (id, address, source, replies) => {
     const from = typeof source === "string" ? source : source(NODE_NS, "eth0");
-    expect(await probe(id, address, undefined, from)).toMatchObject({ answers, sent: true });
+    expect(await probe(id, address, undefined, from)).toMatchObject({ replies, sent: true });
   });
   test("a host running DAD keeps its address after an ordinary solicitation, but gives it up after a DAD probe", async () => {
     run(`ip netns exec ${CLIENT_NS} sysctl -qw net.ipv6.conf.eth0.accept_dad=1`);
@@ -223,11 +223,11 @@ describe("probes", () => {
       testHost.send(arpRequest(FREE4, undefined, "0.0.0.0"));
       await sleep(60);
     }
-    expect(await probed).toMatchObject({ answers: [], sent: true });
+    expect(await probed).toMatchObject({ replies: [], sent: true });
   });
   test("reports a probe on a missing interface as not sent", async () => {
     sendToWorker({ type: "probe", id: 6, address: FREE4, interface: "nowhere" });
-    expect(await agent.waitFor((m) => m.type === "probed" && m.id === 6)).toMatchObject({ answers: [], sent: false });
+    expect(await agent.waitFor((m) => m.type === "probed" && m.id === 6)).toMatchObject({ replies: [], sent: false });
   });
 });
 
@@ -261,8 +261,8 @@ describe("two interfaces on one segment", () => {
     const from = agent.messages.length;
     sendToWorker({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
     await sleep(500);
-    const told = agent.messages.filter((m) => m.type === "one-segment");
-    expect(told[0]).toEqual({ type: "one-segment", interfaces: ["eth0", "eth1"] });
+    const told = agent.messages.filter((m) => m.type === "same-segment");
+    expect(told[0]).toEqual({ type: "same-segment", interfaces: ["eth0", "eth1"] });
     expect(agent.messages.slice(from).filter((m) => m.type === "heard" || m.type === "announced")).toEqual([]);
   });
   test("this node's probe on one gets no reply from the other", () => {

@@ -70,7 +70,7 @@ export function viewOf(
     listening: { interfaces: ["eth0"] },
     placements: new Map([["vip", { eligibility: { usable: [{ interface: "eth0" }] } }]]),
     peers: new Map(
-      others.map((name) => [name, { lease: leases[name] ?? "fresh", countsForQuorum: leases[name] === undefined }]),
+      others.map((name) => [name, { lease: leases[name] ?? "fresh", isVoter: leases[name] === undefined }]),
     ),
     peerLeases,
     verdicts: new Map(),

@@ -103,7 +103,7 @@ describe("the name of a segment", () => {
       type: "lease",
       input: { type: "lease", lease: speakerLease(node, `i-${node}`, revision) },
     });
-    const heard: SpeakerInput = { type: "worker", message: { type: "met", node: "n0", interface: "eth0" } };
+    const heard: SpeakerInput = { type: "worker", message: { type: "peer-reached", node: "n0", interface: "eth0" } };
     const links: SpeakerInput = { type: "worker", message: { type: "links", links: [link("n1", true)] } };
     const gone: SpeakerInput = { type: "lease", input: { type: "gone", node: "n0" } };
     const on = (state: SpeakerState, now: number, ...inputs: readonly SpeakerInput[]) =>
@@ -182,7 +182,7 @@ describe("an address whose pool names two interfaces", () => {
   }
 
   const both = on(undefined, ...KNOWN);
-  const oneSegment = worker({ type: "one-segment", interfaces: ["eth0", "eth1"] });
+  const oneSegment = worker({ type: "same-segment", interfaces: ["eth0", "eth1"] });
 
   test("gets replies and announcements on both", () => {
     expect(sentToWorker(both)).toEqual(["table eth0 eth1", "announce eth0", "announce eth1"]);
@@ -239,7 +239,7 @@ describe("an address whose pool names two interfaces", () => {
       address: ADDRESS,
       interface: "eth1",
       mac: "de:ad:00:00:00:01",
-      how: "announcement",
+      kind: "announcement",
     });
     const heard = on(both, stranger);
     now += 2_500;

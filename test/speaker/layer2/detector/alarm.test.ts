@@ -50,7 +50,7 @@ describe("the alarm (a broadcast probe)", () => {
         const asked = segment.probes.filter(({ probe }) => TARGETS.includes(probe.address));
         const times = asked.map(({ at }) => Math.round(at - judgedMs));
         expect(times).toEqual(isBack ? [1_700] : [1_700, 1_800, 1_900]);
-        expect(segment.reports.map(({ effect }) => effect.type)).toEqual(isBack ? ["back"] : []);
+        expect(segment.reports.map(({ effect }) => effect.type)).toEqual(isBack ? ["peer-returned"] : []);
       }
     },
   );
@@ -67,7 +67,7 @@ describe("the alarm (a broadcast probe)", () => {
     segment.input({ type: "plan", plan: planOf(given(TARGETS), ...bystander.slice(1)) });
     silent.clear();
     segment.run(1_500);
-    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["peer-returned"]);
   });
 
   test.each([
@@ -110,7 +110,7 @@ describe("the alarm (a broadcast probe)", () => {
       probe.mac === "" && probe.address === "10.0.0.101" && other !== "" ? macOf(other) : answer(probe);
     segment.run(500);
     const heard = segment.reports.flatMap(({ effect }) => (effect.type === "heard" ? [effect] : []));
-    const expected = takers.map((mac) => ({ address: "10.0.0.101", interface: "eth0", mac, how: "instead" }));
+    const expected = takers.map((mac) => ({ address: "10.0.0.101", interface: "eth0", mac, kind: "takeover-reply" }));
     expect(heard.map(({ type: _type, ...one }) => one)).toEqual(expected);
     expect(segment.verdicts.map(({ kind }) => kind)).toEqual(["gone"]);
   });

@@ -22,7 +22,7 @@ describe("becoming connected", () => {
   test("is reported once, at the first reply", () => {
     const { segment } = createSegment();
     segment.run(20_000);
-    expect(segment.connectivityReports).toEqual([{ at: expect.any(Number), hears: true }]);
+    expect(segment.connectivityReports).toEqual([{ at: expect.any(Number), connected: true }]);
     expect(segment.connectivityReports[0]?.at).toBeLessThan(1_100);
   });
 
@@ -41,7 +41,7 @@ describe("becoming isolated", () => {
       const { segment, sinceMs } = silentAll({ afterMs });
       segment.run(20_000);
       const [, told, ...more] = segment.connectivityReports;
-      expect(told?.hears).toBe(false);
+      expect(told?.connected).toBe(false);
       expect((told?.at ?? 0) - sinceMs).toBeGreaterThanOrEqual(3_000);
       expect((told?.at ?? 0) - sinceMs).toBeLessThan(6_200);
       expect(more).toEqual([]);
@@ -50,12 +50,12 @@ describe("becoming isolated", () => {
 
   test("ends when any host, even a non-voting one, replies to two consecutive probes", () => {
     const { segment, silent } = silentAll({
-      stations: [targetPlan("a"), GATEWAY, targetPlan("b", { countsForQuorum: false })],
+      stations: [targetPlan("a"), GATEWAY, targetPlan("b", { isVoter: false })],
     });
     segment.run(10_000);
     silent.delete("b");
     segment.run(2_200);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true, false, true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true, false, true]);
   });
 
   test("does not end on a single reply, since an intermittent port must not hold addresses", () => {
@@ -66,7 +66,7 @@ describe("becoming isolated", () => {
     segment.answer = (probe) => (left-- > 0 ? answer(probe) : undefined);
     silent.clear();
     segment.run(10_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true, false]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true, false]);
   });
 
   test("is not reported after three seconds without replies, as when a switch relearns its table", () => {
@@ -76,7 +76,7 @@ describe("becoming isolated", () => {
     segment.run(2_900);
     silent.clear();
     segment.run(10_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 });
 
@@ -85,13 +85,13 @@ describe("does not report isolation", () => {
     ["when the only target is unresponsive", [targetPlan("a")]],
     [
       "when the other targets are down according to their Leases",
-      [targetPlan("a"), targetPlan("b", { countsForQuorum: false })],
+      [targetPlan("a"), targetPlan("b", { isVoter: false })],
     ],
     ["when the second target never replied", [targetPlan("a"), targetPlan("c")]],
   ])("%s", (_, stations) => {
     const { segment } = silentAll({ stations });
     segment.run(60_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 
   test("when the peer fails and the gateway has already been down for a minute", () => {
@@ -101,7 +101,7 @@ describe("does not report isolation", () => {
     segment.run(70_000);
     silent.add("a");
     segment.run(30_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 
   test("for time in which this node was stalled", () => {
@@ -115,7 +115,7 @@ describe("does not report isolation", () => {
     segment.run(2_900);
     expect(segment.connectivityReports).toHaveLength(1);
     segment.run(3_500);
-    expect(segment.connectivityReports.at(-1)).toEqual({ at: expect.any(Number), hears: false });
+    expect(segment.connectivityReports.at(-1)).toEqual({ at: expect.any(Number), connected: false });
     expect(segment.connectivityReports.at(-1)?.at).toBeGreaterThanOrEqual(resumedMs + 3_000);
     expect(sinceMs).toBeLessThan(resumedMs);
   });
@@ -131,12 +131,12 @@ describe("does not report isolation", () => {
   longTest("in an hour at 20 % loss each way while watching a holder", () => {
     const { segment } = createSegment({ loss: 0.2 });
     segment.run(3_600_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 
   longTest("in a day at 1 % loss when no node holds an address", () => {
     const { segment } = createSegment({ loss: 0.01, stations: [targetPlan("a"), targetPlan("b")] });
     segment.run(86_400_000);
-    expect(segment.connectivityReports.map(({ hears }) => hears)).toEqual([true]);
+    expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 });

@@ -95,16 +95,16 @@ describe("verdicts", () => {
       interface: "eth0",
       kind: "gone",
       isWatcher: true,
-      quietMs: expect.closeTo(340, 0),
+      sinceLastReplyMs: expect.closeTo(340, 0),
       addresses: TARGETS,
-      seen: 3,
-      stations: 4,
-      beside: 0,
+      reachableVoters: 3,
+      voters: 4,
+      reachableNonVoters: 0,
     });
     expect(segment.verdicts).toHaveLength(3);
     silent.delete("a");
     segment.run(150);
-    expect(segment.reports.at(-1)?.effect).toEqual({ type: "back", node: "a", interface: "eth0" });
+    expect(segment.reports.at(-1)?.effect).toEqual({ type: "peer-returned", node: "a", interface: "eth0" });
     segment.reports.length = 0;
     segment.run(5_000);
     expect(segment.reports).toEqual([]);
@@ -118,7 +118,7 @@ describe("verdicts", () => {
     expect(new Set(segment.verdicts.map(({ kind }) => kind))).toEqual(new Set(["silent"]));
     silent.delete("10.0.0.101");
     segment.run(500);
-    expect(segment.reports.some(({ effect }) => effect.type === "back")).toBe(true);
+    expect(segment.reports.some(({ effect }) => effect.type === "peer-returned")).toBe(true);
   });
 
   test("silent: a newly assigned address is reported only after it has missed probes", () => {
@@ -159,7 +159,7 @@ describe("verdicts", () => {
     expect(segment.verdicts.at(-1)?.addresses).toEqual(["10.0.0.101", "fd00::1"]);
     silent.clear();
     segment.run(3_000);
-    expect(segment.reports.at(-1)?.effect.type).toBe("back");
+    expect(segment.reports.at(-1)?.effect.type).toBe("peer-returned");
   });
 
   test("gives no verdict on a target that never replied", () => {
@@ -194,7 +194,7 @@ describe("verdicts", () => {
     segment.answer = () => undefined;
     segment.run(3_000);
     expect(segment.verdicts.length).toBeGreaterThan(0);
-    expect(segment.verdicts.every(({ seen, stations }) => seen === 1 && stations === 4)).toBe(true);
+    expect(segment.verdicts.every(({ reachableVoters, voters }) => reachableVoters === 1 && voters === 4)).toBe(true);
   });
 
   test("drops the verdict without a report when the plan no longer has the target's addresses", () => {
@@ -257,7 +257,9 @@ describe("stalls, delays and loss", () => {
     expect(segment.reports).toEqual([]);
     silent.delete("b");
     segment.run(1_500);
-    expect(segment.reports.map(({ effect }) => effect)).toEqual([{ type: "back", node: "b", interface: "eth0" }]);
+    expect(segment.reports.map(({ effect }) => effect)).toEqual([
+      { type: "peer-returned", node: "b", interface: "eth0" },
+    ]);
   });
 
   test("a reply delayed by this node's own stall does not slow down detection", () => {

@@ -16,7 +16,7 @@ export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt
 export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
   const last = node.charCodeAt(0);
   const base = { node, mac: macOf(node), address4: `10.0.0.${last}`, linkLocal: `fe80::${last}` };
-  return { ...base, vips: [], watched: false, countsForQuorum: true, reportedUsGone: false, ...changes };
+  return { ...base, vips: [], watched: false, isVoter: true, reportedUsGone: false, ...changes };
 }
 
 export function planOf(...stations: readonly TargetPlan[]): WatchPlan {
@@ -35,12 +35,12 @@ export class SimulatedSegment {
   readonly probes: { readonly at: number; readonly probe: DetectorProbe }[] = [];
   readonly reports: {
     readonly at: number;
-    readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "met" | "hearing" }>;
+    readonly effect: Exclude<DetectorEffect, { type: "send-probe" | "peer-reached" | "connectivity" }>;
   }[] = [];
   /** The peers reported as having replied for the first time. */
   readonly firstReplies: string[] = [];
   /** Each connectivity report, with its time. */
-  readonly connectivityReports: { readonly at: number; readonly hears: boolean }[] = [];
+  readonly connectivityReports: { readonly at: number; readonly connected: boolean }[] = [];
   /** Returns the MAC that replies to a probe, or undefined for no reply. */
   answer: (probe: DetectorProbe) => string | undefined;
   loss = 0;
@@ -100,12 +100,12 @@ export class SimulatedSegment {
   }
 
   #execute(effect: DetectorEffect): void {
-    if (effect.type === "met") {
+    if (effect.type === "peer-reached") {
       this.firstReplies.push(`${effect.node} on ${effect.interface}`);
       return;
     }
-    if (effect.type === "hearing") {
-      this.connectivityReports.push({ at: this.now, hears: effect.hears });
+    if (effect.type === "connectivity") {
+      this.connectivityReports.push({ at: this.now, connected: effect.connected });
       return;
     }
     if (effect.type !== "send-probe") {

@@ -53,7 +53,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding(TARGETS));
     silent.clear();
     segment.run(250);
-    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["peer-returned"]);
   });
 
   test("a target that stays unresponsive is still reported while its addresses keep changing", () => {
@@ -73,7 +73,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding([first, second]));
     silent.clear();
     segment.run(250);
-    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["peer-returned"]);
   });
 
   test("for an address that the target briefly did not hold; replies for other addresses do not end it", () => {
@@ -88,7 +88,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     segment.input(holding(TARGETS));
     silent.clear();
     segment.run(600);
-    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["back"]);
+    expect(segment.reports.map(({ effect }) => effect.type)).toEqual(["peer-returned"]);
   });
 
   test("a dropped verdict expires after three seconds, and a later reply is not reported", () => {
@@ -117,7 +117,7 @@ describe("a verdict from before a stall is not repeated until the target has bee
         if (how === "a gap") segment.input({ type: "gap" });
         const from = segment.now;
         segment.run(200);
-        expect(segment.reports.map(({ effect }) => effect.type)).toEqual([isBack ? "back" : "verdict"]);
+        expect(segment.reports.map(({ effect }) => effect.type)).toEqual([isBack ? "peer-returned" : "verdict"]);
         expect((segment.reports[0]?.at ?? 0) - from).toBeLessThanOrEqual(60);
       }
     },

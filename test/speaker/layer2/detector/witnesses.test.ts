@@ -34,35 +34,47 @@ function count(heard: readonly (readonly [TargetPlan, number | undefined])[]) {
   return countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE);
 }
 
-const off = { countsForQuorum: false };
+const off = { isVoter: false };
 
 describe("counting witnesses", () => {
   test.each([
-    ["nobody else", [], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer that replies", [[targetPlan("b"), NOW]], { seen: 2, stations: 3, beside: 0 }],
+    ["nobody else", [], { reachableVoters: 1, voters: 2, reachableNonVoters: 0 }],
+    ["a peer that replies", [[targetPlan("b"), NOW]], { reachableVoters: 2, voters: 3, reachableNonVoters: 0 }],
     [
       "an unresponsive peer with a fresh Lease",
       [[targetPlan("b"), LAST_REPLY_MS]],
-      { seen: 1, stations: 3, beside: 0 },
+      { reachableVoters: 1, voters: 3, reachableNonVoters: 0 },
     ],
-    ["a peer that never replied", [[targetPlan("b"), undefined]], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer that is down", [[targetPlan("b", off), LAST_REPLY_MS - 60_000]], { seen: 1, stations: 2, beside: 0 }],
-    ["a peer without a Lease that replies", [[targetPlan("b", off), NOW]], { seen: 1, stations: 2, beside: 1 }],
-    ["a gateway that replies", [[GATEWAY, NOW]], { seen: 2, stations: 3, beside: 0 }],
+    [
+      "a peer that never replied",
+      [[targetPlan("b"), undefined]],
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 0 },
+    ],
+    [
+      "a peer that is down",
+      [[targetPlan("b", off), LAST_REPLY_MS - 60_000]],
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 0 },
+    ],
+    [
+      "a peer without a Lease that replies",
+      [[targetPlan("b", off), NOW]],
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 1 },
+    ],
+    ["a gateway that replies", [[GATEWAY, NOW]], { reachableVoters: 2, voters: 3, reachableNonVoters: 0 }],
     [
       "a gateway that stopped replying together with the suspect",
       [[GATEWAY, LAST_REPLY_MS]],
-      { seen: 1, stations: 3, beside: 0 },
+      { reachableVoters: 1, voters: 3, reachableNonVoters: 0 },
     ],
     [
       "a gateway that was already down",
       [[GATEWAY, LAST_REPLY_MS - ASSUME_OFF_AFTER_MS]],
-      { seen: 1, stations: 2, beside: 0 },
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 0 },
     ],
     [
       "a gateway that was down for just under the limit",
       [[GATEWAY, LAST_REPLY_MS + 1 - ASSUME_OFF_AFTER_MS]],
-      { seen: 1, stations: 3, beside: 0 },
+      { reachableVoters: 1, voters: 3, reachableNonVoters: 0 },
     ],
   ] as const)("%s", (_, heard, expected) => {
     expect(count(heard)).toEqual(expected);
@@ -74,23 +86,20 @@ describe("counting witnesses", () => {
       [GATEWAY, LAST_REPLY_MS - 10 * ASSUME_OFF_AFTER_MS - 3_000],
     ]);
     const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
-    expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).stations).toBe(3);
+    expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).voters).toBe(3);
   });
 
   test("probes the gateway first, then voting peers", () => {
     const many = Array.from({ length: 80 }, (_, index) => {
       const node = `n${String(index).padStart(2, "0")}`;
-      return [
-        targetPlan("b", { node, mac: node, address4: `10.0.1.${index}`, countsForQuorum: index >= 67 }),
-        NOW,
-      ] as const;
+      return [targetPlan("b", { node, mac: node, address4: `10.0.1.${index}`, isVoter: index >= 67 }), NOW] as const;
     });
     const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...many, [GATEWAY, NOW]]);
     const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
     const nodes = selectWitnesses(stations, judged).map((key) => stations.get(key)?.plan);
     expect(nodes).toHaveLength(MAX_WITNESSES);
     expect(nodes[0]?.node).toBe("");
-    expect(nodes.filter((one) => one?.countsForQuorum === true)).toHaveLength(14);
+    expect(nodes.filter((one) => one?.isVoter === true)).toHaveLength(14);
   });
 });
 
@@ -150,7 +159,7 @@ longTest("the two sides of a partition never both see a majority, whichever node
         const wasOff = bit(2 * nodes + (side ? 2 : 1)) && gatewaySide !== side;
         const others = names.flatMap((name, index) => {
           if (index === self) return [];
-          const plan = targetPlan(name, { countsForQuorum: isFresh(index) });
+          const plan = targetPlan(name, { isVoter: isFresh(index) });
           return [[plan, sideOf(index) === side ? NOW : LAST_REPLY_MS] as const];
         });
         const gateway = [
@@ -160,7 +169,7 @@ longTest("the two sides of a partition never both see a majority, whichever node
         const stations = known([...others, gateway]);
         const about = [...stations.values()].find((one) => one.plan.node === names[judged]) as Target;
         const heard = countWitnessReplies(stations, about, selectWitnesses(stations, about), SINCE);
-        return heard.seen / heard.stations;
+        return heard.reachableVoters / heard.voters;
       });
       if (shares.some((share) => share > 0.5)) proven++;
       expect([bits, shares.every((share) => share > 0.5)]).toEqual([bits, false]);

@@ -41,7 +41,7 @@ function neighbour(name: string, { instance = `i${name}`, leaving = false, ...ch
     node: nodeObject(),
     speaker,
     lease: "fresh",
-    countsForQuorum: true,
+    isVoter: true,
     segments: {},
     leaseFingerprint: "",
     ...changes,
@@ -225,7 +225,7 @@ function effectText(effect: Effect): string {
       return `write ${node || "nobody"}@${epoch}${from === "" ? "" : ` from ${from}`} ${reason}`;
     }
     case "condition":
-      return `${effect.claim.type}=${effect.claim.status} ${effect.claim.reason}`;
+      return `${effect.condition.type}=${effect.condition.status} ${effect.condition.reason}`;
     case "started-announcing":
     case "stopped-announcing":
       return `${effect.type} ${effect.reason}`;

@@ -36,14 +36,14 @@ describe("hand-over", () => {
   });
 
   test("ends with the write's response if the successor announced before it", () => {
-    const early = next(passing, { ...leaving, input: { type: "heard", mac: MAC_B, how: "announcement" } });
+    const early = next(passing, { ...leaving, input: { type: "heard", mac: MAC_B, kind: "announcement" } });
     expect(summarise(early)).toMatch(/^answers, /);
     const named = vip(holder("b", 4, { from: "a" }));
     const written = { type: "written", epoch: 4, result: { kind: "ok", vip: named } } as const;
     expect(summarise(next(early, { ...leaving, input: written }))).toBe(
       "silent, reads (peer-announced) | stopped-announcing successor-heard, read",
     );
-    const other = next(passing, { ...leaving, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } });
+    const other = next(passing, { ...leaving, input: { type: "heard", mac: MACS["c"] ?? "", kind: "announcement" } });
     expect(summarise(next(other, { ...leaving, input: written }))).toMatch(/^answers.* handing to b/);
   });
 
@@ -260,7 +260,7 @@ describe("conditions", () => {
     expect(said.effects).toMatchObject([
       {
         type: "condition",
-        claim: { status: "True", message: `Node a announces ${ADDRESS} on eth0 with MAC ${MACS["a"]}` },
+        condition: { status: "True", message: `Node a announces ${ADDRESS} on eth0 with MAC ${MACS["a"]}` },
       },
     ]);
     expect(next(said, { ...applied, afterMs: 29_000 }).effects).toEqual([]);
@@ -271,7 +271,7 @@ describe("conditions", () => {
     const [effect] = runSteps(vip(), { place: place("") }).effects;
     expect(effect).toMatchObject({
       type: "condition",
-      claim: {
+      condition: {
         type: "Announced",
         status: "False",
         reason: "NoNodeSelected",

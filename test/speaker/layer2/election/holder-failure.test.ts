@@ -25,7 +25,7 @@ const written = (record: Holder): Input => ({
   epoch: record.epoch,
   result: { kind: "ok", vip: vip(record) },
 });
-const heard = (mac: string, how: "announcement" | "answer" = "announcement"): Input => ({ type: "heard", mac, how });
+const heard = (mac: string, kind: "announcement" | "reply" = "announcement"): Input => ({ type: "heard", mac, kind });
 const TAKEN = "answers, claim 4 | announce, started-announcing holder-unreachable, write a@4 holder-unreachable";
 
 describe("the detector declares the holder gone", () => {
@@ -82,7 +82,7 @@ describe("the detector declares the holder gone", () => {
     expect(next(later, { input: probeResult(later, [MAC_C]), world: verdict() }).state.announcing).toBeUndefined();
   });
 
-  const instead = (mac: string): Input => ({ type: "heard", mac, how: "instead" });
+  const instead = (mac: string): Input => ({ type: "heard", mac, kind: "takeover-reply" });
 
   test("treats another candidate's reply as its announcement", () => {
     const other = start({}, { input: instead(MAC_C), afterMs: 2_000 }, { afterMs: 3_000, world: verdict() });
@@ -151,7 +151,7 @@ describe("announcing before the record is written", () => {
   test("once recorded, announces again only when a failed node returns", () => {
     const done = next(taken, { input: written(holder("a", 4)), world: verdict() });
     expect(summarise(done)).toBe("answers | ");
-    expect(summarise(next(done, { input: { type: "back" }, afterMs: 60_000 }))).toBe("answers | announce");
+    expect(summarise(next(done, { input: { type: "peer-returned" }, afterMs: 60_000 }))).toBe("answers | announce");
   });
 
   test("announces again if the record is written after a long API outage", () => {
@@ -169,7 +169,7 @@ describe("announcing before the record is written", () => {
       input: { type: "written", epoch: 4, result: { kind: "refused" } },
       world: verdict(),
     });
-    expect(summarise(refused)).toContain("answers, reads (write-outcome)");
+    expect(summarise(refused)).toContain("answers, reads (refresh)");
     const same = next(refused, { input: readResponse(refused, vip(holder("b", 3))), world: verdict() });
     expect(summarise(same)).toContain("answers, claim 4");
     const other = next(refused, { input: readResponse(refused, vip(holder("c", 9))), world: verdict() });
@@ -184,8 +184,8 @@ describe("announcing before the record is written", () => {
 
   test("during an API outage, withdraws when a peer announces, then probes and resumes in rank order", () => {
     const down = { hasApi: false };
-    const hears: TestStep = { input: heard(MAC_C), afterMs: 1_000, world: { ...verdict(), ...down } };
-    const yielded = next(start(...holderFails("abc", down)), hears);
+    const peerAnnounces: TestStep = { input: heard(MAC_C), afterMs: 1_000, world: { ...verdict(), ...down } };
+    const yielded = next(start(...holderFails("abc", down)), peerAnnounces);
     expect(summarise(yielded)).toContain("silent");
     const later = next(yielded, { afterMs: 6_000, world: { ...verdict(), ...down } });
     expect(summarise(later)).toContain("probe (holder-unreachable)");
@@ -194,11 +194,11 @@ describe("announcing before the record is written", () => {
   });
 
   test("when two nodes take over at once, the first candidate continues and the second withdraws", () => {
-    const hears: TestStep = { input: heard(MAC_C), world: verdict() };
-    expect(summarise(next(taken, hears))).toBe("answers, claim 4 | ");
+    const peerAnnounces: TestStep = { input: heard(MAC_C), world: verdict() };
+    expect(summarise(next(taken, peerAnnounces))).toBe("answers, claim 4 | ");
     const second = start(...holderFails("cab"), { afterMs: 100, world: verdict(), place: place("cab") });
     expect(summarise(second)).toMatch(/^answers/);
-    expect(summarise(next(second, { ...hears, place: place("cab") }))).toMatch(
+    expect(summarise(next(second, { ...peerAnnounces, place: place("cab") }))).toMatch(
       /^silent.*stopped-announcing first-in-line-heard/,
     );
     // Both think they are first. They see each other's next round of announcements, and then the record decides.
@@ -207,7 +207,7 @@ describe("announcing before the record is written", () => {
       world: verdict(),
     });
     const again = next(refused, { input: readResponse(refused, vip(holder("b", 3))), world: verdict() });
-    expect(summarise(next(again, { ...hears, afterMs: 1_000 }))).toContain("reads (peer-announced)");
+    expect(summarise(next(again, { ...peerAnnounces, afterMs: 1_000 }))).toContain("reads (peer-announced)");
   });
 
   test("announces again after ignoring a lower-ranked node, which must have the record if it still continues", () => {

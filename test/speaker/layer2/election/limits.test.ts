@@ -30,9 +30,9 @@ describe("a peer without API access still replies for an address that it lost", 
     [
       "its Node is Ready, so it may recover",
       { lease: "expired", node: nodeObject() },
-      "silent, reads (write-outcome) | read-kubelet-lease",
+      "silent, reads (refresh) | read-kubelet-lease",
     ],
-    ["its Lease is fresh", { lease: "fresh", node: nodeObject({ ready: false }) }, "silent, reads (write-outcome) | "],
+    ["its Lease is fresh", { lease: "fresh", node: nodeObject({ ready: false }) }, "silent, reads (refresh) | "],
     [
       "cut off, Node not ready",
       { lease: "expired", node: nodeObject({ ready: false }) },
@@ -58,7 +58,7 @@ describe("an adopted record", () => {
   test("is announced if a peer announced the address while this process waited", () => {
     const waiting = runSteps(record, {
       world: { acting: false },
-      input: { type: "heard", mac: MAC_B, how: "announcement" },
+      input: { type: "heard", mac: MAC_B, kind: "announcement" },
     });
     expect(summarise(next(waiting, adopted))).toContain("answers | announce");
   });
@@ -74,9 +74,9 @@ describe("an adopted record", () => {
 
 describe("conditions cost a bounded number of writes", () => {
   const conditionsOf = (effects: readonly Effect[]) => effects.filter((effect) => effect.type === "condition");
-  const shown = (claim: Extract<Effect, { type: "condition" }>["claim"]): VirtualIP => ({
+  const shown = (condition: Extract<Effect, { type: "condition" }>["condition"]): VirtualIP => ({
     ...vip(),
-    conditions: [{ ...claim, lastTransitionTime: "", observedGeneration: undefined }],
+    conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: undefined }],
   });
 
   test("two reporters with different views of the nodes write once each", () => {
@@ -88,7 +88,7 @@ describe("conditions cost a bounded number of writes", () => {
       const effect = latest.shift();
       if (effect?.type !== "condition") break;
       writes += 1;
-      const seen = { type: "watch-event", vip: shown(effect.claim) } as const;
+      const seen = { type: "watch-event", vip: shown(effect.condition) } as const;
       now = now.map((one, index) => next(one, { place: views[index] ?? place(""), input: seen, afterMs: 20 }));
       latest = [...latest, ...now.flatMap(({ effects }) => conditionsOf(effects))];
     }
@@ -100,7 +100,7 @@ describe("conditions cost a bounded number of writes", () => {
     let now = runSteps(vip(holder("a", 3)), {});
     const said: string[] = [];
     for (let round = 0; round < 100; round++) {
-      now = next(now, { afterMs: 200, input: { type: "heard", mac: macs[round % 2] ?? "", how: "announcement" } });
+      now = next(now, { afterMs: 200, input: { type: "heard", mac: macs[round % 2] ?? "", kind: "announcement" } });
       for (const effect of now.effects) said.push(effect.type);
     }
     expect(said).toEqual(["condition", "announce", "announce"]);

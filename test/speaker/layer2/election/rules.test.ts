@@ -84,7 +84,7 @@ describe("probe results", () => {
       [FOREIGN],
       "silent, wait (first-holder) | Announced=False AddressInUse, Conflict=True ForeignHost",
     ],
-    ["first use, a peer replies", undefined, {}, [MAC_B], "silent, reads (write-outcome) | "],
+    ["first use, a peer replies", undefined, {}, [MAC_B], "silent, reads (refresh) | "],
     ["dead holder, no reply", holder("b", 3), dead, [], "silent, claim 4 | write a@4 holder-lease-expired"],
     [
       "expired Lease, the holder replies, Node Ready",
@@ -100,7 +100,7 @@ describe("probe results", () => {
       [MAC_B],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-    ["dead holder, another peer replies", holder("b", 3), dead, [MAC_C], "silent, reads (write-outcome) | "],
+    ["dead holder, another peer replies", holder("b", 3), dead, [MAC_C], "silent, reads (refresh) | "],
     [
       "dead holder, a foreign host replies",
       holder("b", 3),
@@ -108,10 +108,10 @@ describe("probe results", () => {
       [FOREIGN],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-  ] as const)("%s", (_name, record, beat, answers, outcome) => {
+  ] as const)("%s", (_name, record, beat, replies, outcome) => {
     const start = runSteps(vip(record), beat);
     expect(start.state.task.kind).toBe("probe");
-    expect(summarise(next(start, { ...beat, input: probeResult(start, answers) }))).toBe(outcome);
+    expect(summarise(next(start, { ...beat, input: probeResult(start, replies) }))).toBe(outcome);
   });
 
   test.each([
@@ -125,27 +125,27 @@ describe("probe results", () => {
       [],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-  ] as const)("expired Lease and a reply to the broadcast probe: %s", (_name, answers, outcome) => {
+  ] as const)("expired Lease and a reply to the broadcast probe: %s", (_name, replies, outcome) => {
     const start = runSteps(vip(holder("b", 3)), dead);
     const again = next(start, { ...dead, input: probeResult(start, [MAC_B]) });
     expect(again.effects).toMatchObject([
       { type: "read-kubelet-lease", node: "b" },
       { type: "probe", to: MAC_B },
     ]);
-    expect(summarise(next(again, { ...dead, input: probeResult(again, answers) }))).toBe(outcome);
+    expect(summarise(next(again, { ...dead, input: probeResult(again, replies) }))).toBe(outcome);
   });
 
   test("the conflict message does not claim that this node announces before it does", () => {
     const said = (played: ReturnType<typeof runSteps>) =>
       played.effects.flatMap((one) =>
-        one.type === "condition" && one.claim.type === "Conflict" ? [one.claim.message] : [],
+        one.type === "condition" && one.condition.type === "Conflict" ? [one.condition.message] : [],
       );
     const start = runSteps(vip(), {});
     const text = `${FOREIGN}, a host outside the cluster, replies for ${start.state.address}`;
     expect(said(next(start, { input: probeResult(start, [FOREIGN]) }))).toEqual([
       `${text}. Change that host's address`,
     ]);
-    const heard = next(HOLDING, { input: { type: "heard", mac: FOREIGN, how: "announcement" } });
+    const heard = next(HOLDING, { input: { type: "heard", mac: FOREIGN, kind: "announcement" } });
     expect(said(heard)).toEqual([`${text} as well. Change that host's address`]);
   });
 
@@ -193,7 +193,7 @@ describe("write results", () => {
 
   test.each(["refused", "unknown"] as const)("%s: the intent is dropped and the record read", (kind) => {
     const after = next(start, written({ kind }));
-    expect(summarise(after)).toBe("silent, reads (write-outcome) | read");
+    expect(summarise(after)).toBe("silent, reads (refresh) | read");
     expect(summarise(next(after, { input: readResponse(after, vip(holder("b", 4))) }))).toBe("silent | ");
     // The write succeeded, but its response was lost.
     expect(summarise(next(after, { input: readResponse(after, vip(holder("a", 4))) }))).toBe(
@@ -245,7 +245,7 @@ describe("the epoch decreases", () => {
 });
 
 describe("a peer announces an address that this node announces", () => {
-  const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
+  const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 5_000 });
 
   test("announces again if the record confirms this node", () => {
     expect(summarise(next(heard, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe("answers | announce");
@@ -277,7 +277,11 @@ describe("a peer announces an address that this node announces", () => {
 
   test("without the API, withdraws at once and resumes after its rank delay, a jitter and an unanswered probe", () => {
     const cut = { world: { hasApi: false } };
-    const silent = next(HOLDING, { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
+    const silent = next(HOLDING, {
+      ...cut,
+      input: { type: "heard", mac: MAC_B, kind: "announcement" },
+      afterMs: 5_000,
+    });
     expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api");
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     expect(silent.wakeAt - silent.now).toBeLessThan(150);
@@ -287,7 +291,7 @@ describe("a peer announces an address that this node announces", () => {
       "silent, reads (after-withdrawal) | ",
     );
     expect(summarise(next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 }))).toBe(
-      "answers, reads (write-outcome) | announce",
+      "answers, reads (refresh) | announce",
     );
   });
 
@@ -298,15 +302,15 @@ describe("a peer announces an address that this node announces", () => {
       { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
     );
     expect(named.state.announcing).toBeDefined();
-    const early = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 1_000 });
+    const early = next(named, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 1_000 });
     expect(summarise(early)).toBe("answers | ");
-    const late = next(named, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 2_000 });
+    const late = next(named, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 2_000 });
     expect(summarise(late)).toBe("answers, reads (peer-announced) | read");
   });
 
   test("stops tolerating the previous holder once this node resumes under the same record", () => {
     const cut = { world: { hasApi: false } };
-    const heard: TestStep = { ...cut, input: { type: "heard", mac: MAC_B, how: "announcement" } };
+    const heard: TestStep = { ...cut, input: { type: "heard", mac: MAC_B, kind: "announcement" } };
     const held = runSteps(
       vip(holder("b", 3)),
       {},
@@ -315,14 +319,14 @@ describe("a peer announces an address that this node announces", () => {
     const silent = next(held, { ...heard, afterMs: 5_000 });
     const asks = next(silent, { ...cut, afterMs: 150 });
     const back = next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 });
-    expect(summarise(back)).toBe("answers, reads (write-outcome) | announce");
+    expect(summarise(back)).toBe("answers, reads (refresh) | announce");
     expect(summarise(next(back, heard))).toBe(
       "silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api",
     );
   });
 
   test("never withdraws for a foreign host, defends once in ten seconds, and forgets it after a minute", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
     const first = next(HOLDING, stranger);
     expect(summarise(first)).toBe("answers | Conflict=True ForeignHost");
     expect(first.wakeAt).toBe(first.now + 2_500);
@@ -337,7 +341,7 @@ describe("a peer announces an address that this node announces", () => {
   });
 
   test("sends its one defence after the announcements that a booting host sends", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
     const last = [1_000, 1_000].reduce(
       (state, afterMs) => next(state, { ...stranger, afterMs }),
       next(HOLDING, stranger),
@@ -348,7 +352,7 @@ describe("a peer announces an address that this node announces", () => {
   });
 
   test("does not defend an address that has moved, since the foreign host was a node not yet known", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, how: "announcement" } };
+    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
     const gone = next(next(HOLDING, stranger), { input: { type: "lost", mac: MAC_B } });
     expect(summarise(next(gone, { afterMs: 2_500 }))).not.toContain("announce");
   });

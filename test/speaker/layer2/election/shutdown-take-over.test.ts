@@ -47,7 +47,7 @@ describe("the holder's Lease says that it is shutting down", () => {
   });
 
   test("defers to another node that announced, unless no record names that node within 5 s", () => {
-    const heard: TestStep = { ...marked, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const heard: TestStep = { ...marked, input: { type: "heard", mac: MACS["c"] ?? "", kind: "announcement" } };
     const left = runSteps(held, heard);
     expect(summarise(left)).toBe("silent | ");
     expect(left.wakeAt).toBeLessThanOrEqual(NOW + 5_000);
@@ -57,7 +57,7 @@ describe("the holder's Lease says that it is shutting down", () => {
 
   test("the new holder ignores the old holder's in-flight announcements, but withdraws on later ones", () => {
     const taken = runSteps(held, marked);
-    const round: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, how: "announcement" } };
+    const round: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, kind: "announcement" } };
     expect(summarise(next(taken, round))).toBe("answers, claim 4 | ");
     // The last address of a batch is announced 200 ms after the takeover, and the old holder may not have seen that
     // yet.
@@ -71,7 +71,7 @@ describe("the holder's Lease says that it is shutting down", () => {
   });
 
   test("the new holder ignores the old holder's early probe reply, but reads the record after a later one", () => {
-    const answer: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, how: "answer" } };
+    const answer: TestStep = { ...marked, input: { type: "heard", mac: MAC_B, kind: "reply" } };
     const taken = runSteps(held, marked);
     expect(summarise(next(taken, answer))).toBe("answers, claim 4 | ");
     expect(summarise(next(taken, { ...answer, afterMs: 400 }))).toBe("answers, reads (peer-announced), claim 4 | ");
@@ -86,7 +86,7 @@ describe("the holder's Lease says that it is shutting down", () => {
   });
 
   test("the old holder withdraws when a candidate announces, and gives it 5 s to write the record", () => {
-    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", kind: "announcement" } };
     const silent = next(HOLDING, heard);
     expect(summarise(silent)).toBe("silent | stopped-announcing successor-heard");
     const later: TestStep = { world: { ...ending.world, appliedGeneration: 8 } };
@@ -98,7 +98,7 @@ describe("the holder's Lease says that it is shutting down", () => {
   });
 
   test("the old holder also accepts its own predecessor, once that node's earlier announcements must have ended", () => {
-    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", how: "announcement" } };
+    const heard: TestStep = { ...ending, input: { type: "heard", mac: MACS["c"] ?? "", kind: "announcement" } };
     const got = runSteps(vip(holder("a", 3, { from: "c" })), {});
     expect(summarise(next(got, { ...heard, afterMs: 1_499 }))).toMatch(/^answers/);
     expect(summarise(next(got, { ...heard, afterMs: 1_500 }))).toBe("silent | stopped-announcing successor-heard");

@@ -15,7 +15,7 @@ import {
 
 const MAC_B = MACS["b"] ?? "";
 const HOLDING = runSteps(vip(holder("a", 3)), {});
-const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 });
+const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 5_000 });
 
 describe("a peer announced, and reading the record takes over 200 ms", () => {
   test("resumes after its rank delay, a jitter and an unanswered probe, as without the API", () => {
@@ -24,7 +24,7 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
     const asks = next(silent, { afterMs: 150 });
     expect(summarise(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
     const back = next(asks, { input: probeResult(asks, []), afterMs: 300 });
-    expect(summarise(back)).toBe("answers, reads (write-outcome) | announce, read");
+    expect(summarise(back)).toBe("answers, reads (refresh) | announce, read");
     expect(summarise(next(back, { input: readResponse(back, vip(holder("b", 4))) }))).toBe(
       "silent | stopped-announcing record-names-other",
     );

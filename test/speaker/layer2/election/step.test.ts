@@ -28,9 +28,9 @@ const events = {
   "record goes back to b@2": { input: { type: "watch-event", vip: vip(holder("b", 2)) } },
   "another uid": { input: { type: "watch-event", vip: vip(undefined, { uid: "new" }) } },
   deleting: { input: { type: "watch-event", vip: vip(holder("a", 3), { deletionTimestamp: "now" }) } },
-  "b announces": { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 10 },
-  "b probes": { input: { type: "heard", mac: MAC_B, how: "probe" }, afterMs: 10 },
-  "a foreign host announces": { input: { type: "heard", mac: FOREIGN, how: "announcement" }, afterMs: 10 },
+  "b announces": { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 10 },
+  "b probes": { input: { type: "heard", mac: MAC_B, kind: "probe" }, afterMs: 10 },
+  "a foreign host announces": { input: { type: "heard", mac: FOREIGN, kind: "announcement" }, afterMs: 10 },
   "worker fenced": { input: { type: "fenced" } },
   "lost during a stall": { input: { type: "lost", mac: MAC_B } },
   "API lost": { world: { hasApi: false } },
@@ -183,7 +183,7 @@ const table: Record<string, Row> = {
     },
   },
   "reading after b announced": {
-    start: next(HOLDING, { input: { type: "heard", mac: MAC_B, how: "announcement" }, afterMs: 5_000 }),
+    start: next(HOLDING, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 5_000 }),
     is: "answers, reads (peer-announced) | read",
     cells: {
       tick: "answers, reads (peer-announced) | ",

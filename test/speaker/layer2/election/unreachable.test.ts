@@ -9,7 +9,9 @@ const deaf = (there: Placement): Placement => {
 };
 const claims = (played: ReturnType<typeof next>): readonly string[] =>
   played.effects.flatMap((one) =>
-    one.type === "condition" && one.claim.type === "Unreachable" ? [`${one.claim.status} ${one.claim.message}`] : [],
+    one.type === "condition" && one.condition.type === "Unreachable"
+      ? [`${one.condition.status} ${one.condition.message}`]
+      : [],
   );
 
 test("the holder sets the condition with a remedy, and clears it once fixed", () => {
@@ -40,7 +42,7 @@ test("names a node whose kernel also replies for the address, with a remedy", ()
   const rival = { node: "c", reason: "no-local-endpoint" } as const;
   const there = { ...place(), excluded: () => [rival], kernelAnsweringNodes: ["c"] };
   const told = runSteps(vip(holder("a", 3)), { place: there });
-  const conflicts = told.effects.flatMap((one) => (one.type === "condition" ? [one.claim] : []));
+  const conflicts = told.effects.flatMap((one) => (one.type === "condition" ? [one.condition] : []));
   expect(conflicts).toContainEqual({
     type: "Conflict",
     status: "True",

@@ -7,7 +7,7 @@ export const RECORD_AGE_MS = 5_000;
 
 export function verdict(changes: Partial<EvaluatedVerdict> = {}, node = "b"): Pick<SpeakerView, "verdicts"> {
   const view: EvaluatedVerdict = {
-    ...{ node, interface: "eth0", instance: `i${node}`, seen: 3, stations: 3, beside: 0 },
+    ...{ node, interface: "eth0", instance: `i${node}`, reachableVoters: 3, voters: 3, reachableNonVoters: 0 },
     kind: "gone",
     lastReplyMs: NOW + RECORD_AGE_MS - 300,
     sinceMs: NOW + RECORD_AGE_MS,

@@ -66,7 +66,7 @@ class Speaker {
     await this.time.advance(5_000);
     const probe = this.#toWorker.findLast((one) => one.type === "probe");
     if (probe === undefined) throw new Error("nothing was asked");
-    await this.told(worker({ type: "probed", id: probe.id, address: ADDRESS, answers: [], sent: true }));
+    await this.told(worker({ type: "probed", id: probe.id, address: ADDRESS, replies: [], sent: true }));
   }
 
   /** `level reason: message` of each line since the last call. */
@@ -102,7 +102,7 @@ test("logs each address that moves off a drained node", async () => {
   speaker.lines();
   await speaker.told({ type: "node", name: "n1", node: nodeObject({ drained: true }) });
   await speaker.told(
-    worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
+    worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), kind: "announcement" }),
   );
   expect(speaker.logSummaries()).toEqual([
     "info hand-over-drained: Updated holder record",
@@ -113,7 +113,9 @@ test("logs each address that moves off a drained node", async () => {
 test("logs a foreign host that also replies for the address", async () => {
   const speaker = await holding();
   speaker.lines();
-  await speaker.told(worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, how: "announcement" }));
+  await speaker.told(
+    worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, kind: "announcement" }),
+  );
   expect(speaker.logSummaries()).toEqual([
     `info ForeignHost: ${FOREIGN}, a host outside the cluster, replies for ${ADDRESS} as well. Change that host's address`,
   ]);
@@ -124,12 +126,12 @@ test("logs a peer becoming unresponsive and recovering, but not each repeat of t
   speaker.lines();
   const verdict: FromWorker = {
     ...{ type: "verdict", node: "n2", interface: "eth0", kind: "gone", addresses: [] },
-    ...{ seen: 1, stations: 2, beside: 0, quietMs: 300 },
+    ...{ reachableVoters: 1, voters: 2, reachableNonVoters: 0, sinceLastReplyMs: 300 },
   };
   await speaker.told(worker(verdict));
   await speaker.told(worker(verdict));
   expect(speaker.logSummaries()).toEqual(["info gone: Probed host is unresponsive"]);
-  await speaker.told(worker({ type: "back", node: "n2", interface: "eth0" }));
+  await speaker.told(worker({ type: "peer-returned", node: "n2", interface: "eth0" }));
   expect(speaker.logSummaries()).toEqual(["info gone: Probed host is no longer unresponsive"]);
 });
 
@@ -137,9 +139,9 @@ test("at debug level, logs received frames and each address's candidates, even w
   const speaker = await holding();
   speaker.lines();
   speaker.log.level = "debug";
-  await speaker.told(worker({ type: "met", node: "n2", interface: "eth0" }));
+  await speaker.told(worker({ type: "peer-reached", node: "n2", interface: "eth0" }));
   expect(speaker.lines()).toMatchObject([
-    { msg: "Received frame worker message", type: "met", node: "n2" },
+    { msg: "Received frame worker message", type: "peer-reached", node: "n2" },
     {
       msg: "Candidate nodes for address, best first",
       vip: ADDRESS,

@@ -125,9 +125,9 @@ describe("read", () => {
 
 test("applies each condition separately, with its type's field manager and the object's uid", async () => {
   const { api, calls } = scripted({});
-  const claim = { type: "Announced", status: "True", reason: "Announced", message: "m" } as const;
+  const condition = { type: "Announced", status: "True", reason: "Announced", message: "m" } as const;
   const { conditions } = vip();
-  await writeCondition(api, { type: "condition", name: "10.0.0.100", uid: "uid", claim, conditions }, NOW);
+  await writeCondition(api, { type: "condition", name: "10.0.0.100", uid: "uid", condition, conditions }, NOW);
   expect(calls).toEqual([
     {
       verb: "patch apply",
@@ -137,7 +137,7 @@ test("applies each condition separately, with its type's field manager and the o
         apiVersion: "berth.dev/v1alpha1",
         kind: "VirtualIP",
         metadata: { name: "10.0.0.100", uid: "uid" },
-        status: { conditions: [{ ...claim, lastTransitionTime: NOW }] },
+        status: { conditions: [{ ...condition, lastTransitionTime: NOW }] },
       },
     },
   ]);

@@ -75,10 +75,10 @@ test("measures an outage from the dead node's last reply until its address is an
     { ...initialSpeakerState("n1", "i-n1", 0), linksLoaded: false },
     {
       ...{ node: "n2", interface: "eth0", kind: "gone", addresses: [] },
-      seen: 2,
-      stations: 3,
-      beside: 0,
-      quietMs: 250,
+      reachableVoters: 2,
+      voters: 3,
+      reachableNonVoters: 0,
+      sinceLastReplyMs: 250,
     },
     1_000,
   );

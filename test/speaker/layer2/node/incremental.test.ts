@@ -62,7 +62,7 @@ test("with over a hundred addresses, changes within 4 ms share one watch plan", 
 });
 
 test("a verdict runs only the elections of that node's addresses", () => {
-  const witnesses = { seen: 2, stations: 3, beside: 0, quietMs: 300 };
+  const witnesses = { reachableVoters: 2, voters: 3, reachableNonVoters: 0, sinceLastReplyMs: 300 };
   const verdict = worker({ type: "verdict", node: "n3", interface: "eth0", kind: "gone", addresses: [], ...witnesses });
   expect(changedKeys(SETTLED.addresses, step(SETTLED, verdict).addresses)).toEqual([LAST]);
 });

@@ -67,7 +67,7 @@ describe("messages to the worker", () => {
 
   test("writes the condition only after the worker confirms", () => {
     const applied = on(HOLDING.state, HOLDING.now + 1, worker({ type: "applied", generation: 1 }));
-    expect(applied.effects).toMatchObject([{ type: "condition", claim: { type: "Announced", status: "True" } }]);
+    expect(applied.effects).toMatchObject([{ type: "condition", condition: { type: "Announced", status: "True" } }]);
   });
 
   test("removes a deleted address from the table and drops its state", () => {
@@ -122,7 +122,7 @@ describe("messages to the worker", () => {
     expect(new Set(probes.map((probe) => probe.id)).size).toBe(2);
     const [first] = probes;
     if (first === undefined) throw new Error("no probe");
-    const answer = worker({ type: "probed", id: first.id, address: first.address, answers: [], sent: true });
+    const answer = worker({ type: "probed", id: first.id, address: first.address, replies: [], sent: true });
     expect(on(later.state, start.now + 5_300, answer).effects).toMatchObject([
       { type: "compare-and-set", name: first.address, fromEpoch: undefined },
     ]);
@@ -155,7 +155,7 @@ describe("shutdown", () => {
     const heard = on(
       named.state,
       HOLDING.now + 1_008,
-      worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
+      worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), kind: "announcement" }),
     );
     expect(names(heard.effects)).toEqual(["table", "stopped-announcing", "watch"]);
     const silent = on(
@@ -173,7 +173,7 @@ describe("shutdown", () => {
     const heard = on(
       marked.state,
       HOLDING.now + 30,
-      worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), how: "announcement" }),
+      worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), kind: "announcement" }),
     );
     expect(names(heard.effects)).toEqual(["table", "stopped-announcing"]);
     const silent = on(heard.state, HOLDING.now + 31, worker({ type: "applied", generation: heard.state.generation }));

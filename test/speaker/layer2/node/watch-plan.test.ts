@@ -78,7 +78,7 @@ describe("a speaker's plan when some nodes are down", () => {
     cluster.run(20_000);
     const { text } = cluster.processes.get("n1")?.[0]?.state.sentWatchPlan ?? {};
     const { targets: stations } = JSON.parse(text ?? "").segments[0];
-    return (stations as readonly { node: string; countsForQuorum: boolean; watched: boolean }[]).filter(
+    return (stations as readonly { node: string; isVoter: boolean; watched: boolean }[]).filter(
       (one) => one.node !== "",
     );
   }
@@ -89,14 +89,14 @@ describe("a speaker's plan when some nodes are down", () => {
     ["a node without carrier on this segment", (cluster: Cluster, node: string) => cluster.unplug(node)],
   ])("%s is still a target, but does not count and is not in the ring", (_, end) => {
     const stations = planAfter(end);
-    expect(stations.map((one) => [one.node, one.countsForQuorum, one.watched])).toEqual(
+    expect(stations.map((one) => [one.node, one.isVoter, one.watched])).toEqual(
       NAMES.slice(1).map((node) => [node, node !== "n5", node !== "n5"]),
     );
   });
 
   test("every node counts when all are alive", () => {
     const stations = planAfter(() => {});
-    expect(stations.map((one) => one.countsForQuorum)).toEqual([true, true, true, true]);
+    expect(stations.map((one) => one.isVoter)).toEqual([true, true, true, true]);
   });
 });
 

@@ -45,23 +45,23 @@ function play(inputs: readonly (readonly [number, ProberInput])[], until = 10_00
 const asks = (seen: readonly (readonly [number, ProberEffect])[]) =>
   seen.filter(([, e]) => e.type === "send-probe").map(([at]) => at);
 const ends = (seen: readonly (readonly [number, ProberEffect])[]) =>
-  seen.flatMap(([at, e]) => (e.type === "probed" ? [{ at, id: e.id, answers: e.answers, sent: e.sent }] : []));
+  seen.flatMap(([at, e]) => (e.type === "probed" ? [{ at, id: e.id, replies: e.replies, sent: e.sent }] : []));
 
 describe("the prober", () => {
   test("probes three times, 100 ms apart, and ends 100 ms after the last", () => {
     const { seen, state } = play([[50, { type: "probe", requests: [request(1, "10.0.0.1")] }]]);
     expect(asks(seen)).toEqual([50, 150, 250]);
-    expect(ends(seen)).toEqual([{ at: 350, id: 1, answers: [], sent: true }]);
+    expect(ends(seen)).toEqual([{ at: 350, id: 1, replies: [], sent: true }]);
     expect(state.probes.size).toBe(0);
   });
 
   test("ends at the first reply, with all distinct MACs of that batch", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
-      [120, { type: "answers", answers: [answer("10.0.0.1", B), answer("10.0.0.1", A), answer("10.0.0.1", B)] }],
+      [120, { type: "replies", replies: [answer("10.0.0.1", B), answer("10.0.0.1", A), answer("10.0.0.1", B)] }],
     ]);
     expect(asks(seen)).toEqual([0, 100]);
-    expect(ends(seen)).toEqual([{ at: 120, id: 1, answers: [B, A], sent: true }]);
+    expect(ends(seen)).toEqual([{ at: 120, id: 1, replies: [B, A], sent: true }]);
   });
 
   const UNRELATED_REPLIES: readonly (readonly [string, ReturnType<typeof answer>])[] = [
@@ -71,14 +71,14 @@ describe("the prober", () => {
   test.each(UNRELATED_REPLIES)("ignores a reply %s", (_what, reply) => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
-      [10, { type: "answers", answers: [reply] }],
+      [10, { type: "replies", replies: [reply] }],
     ]);
-    expect(ends(seen)).toEqual([{ at: 300, id: 1, answers: [], sent: true }]);
+    expect(ends(seen)).toEqual([{ at: 300, id: 1, replies: [], sent: true }]);
   });
 
   test("probes a single host six times, and ignores replies meant for the detector", () => {
     const start: [number, ProberInput] = [0, { type: "probe", requests: [{ ...request(1, "10.0.0.1"), to: A }] }];
-    const toDetector = { type: "answers", answers: [answer("10.0.0.1", A, "eth0", true)] } as const;
+    const toDetector = { type: "replies", replies: [answer("10.0.0.1", A, "eth0", true)] } as const;
     const { seen } = play([start, [210, toDetector]]);
     expect(seen.filter(([, e]) => e.type === "send-probe")).toEqual(
       [0, 100, 200, 300, 400, 500].map((at) => [
@@ -86,22 +86,22 @@ describe("the prober", () => {
         { type: "send-probe", address: "10.0.0.1", interface: "eth0", to: A },
       ]),
     );
-    expect(ends(seen)).toEqual([{ at: 600, id: 1, answers: [], sent: true }]);
-    const lives = play([start, [210, { type: "answers", answers: [answer("10.0.0.1", A)] }]]);
-    expect(ends(lives.seen)).toEqual([{ at: 210, id: 1, answers: [A], sent: true }]);
+    expect(ends(seen)).toEqual([{ at: 600, id: 1, replies: [], sent: true }]);
+    const lives = play([start, [210, { type: "replies", replies: [answer("10.0.0.1", A)] }]]);
+    expect(ends(lives.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
     const everybody = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [210, toDetector],
     ]);
-    expect(ends(everybody.seen)).toEqual([{ at: 210, id: 1, answers: [A], sent: true }]);
+    expect(ends(everybody.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
   });
 
   test("ignores a reply after the probe has ended", () => {
     const { seen } = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
-      [301, { type: "answers", answers: [answer("10.0.0.1", A)] }],
+      [301, { type: "replies", replies: [answer("10.0.0.1", A)] }],
     ]);
-    expect(ends(seen)).toEqual([{ at: 300, id: 1, answers: [], sent: true }]);
+    expect(ends(seen)).toEqual([{ at: 300, id: 1, replies: [], sent: true }]);
   });
 
   test("reports the probes of a failed interface as not sent, and continues the others", () => {
@@ -110,8 +110,8 @@ describe("the prober", () => {
       [10, { type: "failed", interface: "eth1" }],
     ]);
     expect(ends(seen)).toEqual([
-      { at: 10, id: 2, answers: [], sent: false },
-      { at: 300, id: 1, answers: [], sent: true },
+      { at: 10, id: 2, replies: [], sent: false },
+      { at: 300, id: 1, replies: [], sent: true },
     ]);
   });
 
@@ -149,7 +149,7 @@ describe("the prober", () => {
         type: "probed",
         id,
         address: "10.0.0.1",
-        answers: [],
+        replies: [],
         sent: false,
       })),
     );

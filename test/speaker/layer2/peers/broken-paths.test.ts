@@ -64,10 +64,7 @@ function stateOf(brokenPaths: BrokenPaths, changes: Changes = {}, now = NOW): Sp
     listening: { interfaces: listening, isStale: false, sentMs: NOW },
     peerLeases: peersAt(now, changes.renewedMs ?? now - NOW),
     peers: new Map([
-      [
-        "n2",
-        { name: "n2", node: undefined, speaker, lease, countsForQuorum: true, segments: {}, leaseFingerprint: "" },
-      ],
+      ["n2", { name: "n2", node: undefined, speaker, lease, isVoter: true, segments: {}, leaseFingerprint: "" }],
     ]),
   };
 }
@@ -125,10 +122,10 @@ describe("reporting to the operator", () => {
       interface: "eth0",
       kind: "gone",
       addresses: [],
-      seen: 1,
-      stations: 4,
-      beside: 0,
-      quietMs: 300,
+      reachableVoters: 1,
+      voters: 4,
+      reachableNonVoters: 0,
+      sinceLastReplyMs: 300,
     } as const;
     const state = stateOf(later(TIMES.brokenPathReportMs));
     const verdicts = onVerdict(state, verdict, NOW);

@@ -13,8 +13,8 @@ import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from 
 const ADDRESS = "10.0.0.100";
 const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
 const linked = (carrier: boolean): SpeakerInput => worker({ type: "links", links: [link("n1", carrier)] });
-const hears = (connectivity: boolean, quietMs = 0): SpeakerInput =>
-  worker({ type: "hearing", interface: "eth0", hears: connectivity, quietMs });
+const hears = (connectivity: boolean, sinceLastReplyMs = 0): SpeakerInput =>
+  worker({ type: "connectivity", interface: "eth0", connected: connectivity, sinceLastReplyMs });
 
 let revision = 10;
 /** The Lease of this node as the watch shows it. */

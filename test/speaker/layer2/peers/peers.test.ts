@@ -37,8 +37,8 @@ class Observer {
   }
 
   get counts(): readonly unknown[] {
-    const { lease, countsForQuorum } = this.#seen.peers.get("n2") ?? {};
-    return [lease, countsForQuorum];
+    const { lease, isVoter } = this.#seen.peers.get("n2") ?? {};
+    return [lease, isVoter];
   }
 }
 

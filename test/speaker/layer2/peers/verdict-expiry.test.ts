@@ -9,7 +9,7 @@ import { link } from "../../../sim/world/objects.ts";
 const VERDICT: FromWorker = {
   type: "verdict",
   ...{ node: "n2", interface: "eth0", kind: "silent", addresses: ["10.0.0.100"] },
-  ...{ seen: 3, stations: 4, beside: 0, quietMs: 300 },
+  ...{ reachableVoters: 3, voters: 4, reachableNonVoters: 0, sinceLastReplyMs: 300 },
 };
 
 function stateOf(...messages: readonly FromWorker[]): SpeakerState {

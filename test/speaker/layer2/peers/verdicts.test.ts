@@ -27,18 +27,26 @@ function peersAfter(unchangedMs: number): PeersState {
 
 interface Case {
   readonly kind?: Verdict["kind"];
-  readonly seen: number;
-  readonly stations: number;
-  readonly beside?: number;
+  readonly reachableVoters: number;
+  readonly voters: number;
+  readonly reachableNonVoters?: number;
   readonly lease?: "fresh" | "expired";
   readonly unchangedMs?: number;
   readonly apiUp?: boolean;
   readonly judging?: boolean;
 }
 
-function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Case): SpeakerState {
-  const { beside = 0 } = rest;
-  const verdict = { node: "n2", interface: "eth0", kind, addresses: new Set(["10.0.0.100"]), seen, stations, beside };
+function stateOf({ kind = "gone", reachableVoters, voters, lease = "fresh", ...rest }: Case): SpeakerState {
+  const { reachableNonVoters = 0 } = rest;
+  const verdict = {
+    node: "n2",
+    interface: "eth0",
+    kind,
+    addresses: new Set(["10.0.0.100"]),
+    reachableVoters,
+    voters,
+    reachableNonVoters,
+  };
   const times = { lastReplyMs: NOW - 800, sinceMs: NOW - 500, reportedMs: NOW - 500 };
   const told = { instance: "i-n2", ...times, actionable: false, brokenPath: undefined };
   const speaker = {
@@ -58,10 +66,7 @@ function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Ca
     apiUp: rest.apiUp ?? true,
     peerLeases: peersAfter(rest.unchangedMs ?? 1_000),
     peers: new Map([
-      [
-        "n2",
-        { name: "n2", node: undefined, speaker, lease, countsForQuorum: true, segments: {}, leaseFingerprint: "" },
-      ],
+      ["n2", { name: "n2", node: undefined, speaker, lease, isVoter: true, segments: {}, leaseFingerprint: "" }],
     ]),
     verdicts: new Map([[KEY, { ...verdict, ...told }]]),
   };
@@ -69,52 +74,76 @@ function stateOf({ kind = "gone", seen, stations, lease = "fresh", ...rest }: Ca
 
 describe("whether a verdict is proven", () => {
   test.each<readonly [string, Case, boolean]>([
-    ["yes: a witness replied and a majority is reachable", { seen: 3, stations: 4 }, true],
-    ["no: exactly half is reachable, as it may be on the other side of a partition", { seen: 2, stations: 4 }, false],
-    ["no: a minority is reachable and the Lease is fresh", { seen: 2, stations: 5 }, false],
-    ["yes: a minority is reachable but the Lease has expired", { seen: 2, stations: 5, lease: "expired" }, true],
-    ["yes: a minority is reachable and the API server is not", { seen: 2, stations: 5, apiUp: false }, true],
-    ["yes: a minority is reachable and the watch is stale", { seen: 2, stations: 5, judging: false }, true],
-    ["no: this node is isolated", { seen: 1, stations: 4 }, false],
-    ["no: this node is isolated, even though the Lease has expired", { seen: 1, stations: 4, lease: "expired" }, false],
-    ["no: only two hosts, and the Lease was renewed a second ago", { seen: 1, stations: 2 }, false],
-    ["yes: only two hosts, and a renewal is missing", { seen: 1, stations: 2, unchangedMs: 4_700 }, true],
-    ["no: non-voting witnesses prove connectivity but not a majority", { seen: 1, stations: 4, beside: 3 }, false],
+    ["yes: a witness replied and a majority is reachable", { reachableVoters: 3, voters: 4 }, true],
+    [
+      "no: exactly half is reachable, as it may be on the other side of a partition",
+      { reachableVoters: 2, voters: 4 },
+      false,
+    ],
+    ["no: a minority is reachable and the Lease is fresh", { reachableVoters: 2, voters: 5 }, false],
+    [
+      "yes: a minority is reachable but the Lease has expired",
+      { reachableVoters: 2, voters: 5, lease: "expired" },
+      true,
+    ],
+    ["yes: a minority is reachable and the API server is not", { reachableVoters: 2, voters: 5, apiUp: false }, true],
+    ["yes: a minority is reachable and the watch is stale", { reachableVoters: 2, voters: 5, judging: false }, true],
+    ["no: this node is isolated", { reachableVoters: 1, voters: 4 }, false],
+    [
+      "no: this node is isolated, even though the Lease has expired",
+      { reachableVoters: 1, voters: 4, lease: "expired" },
+      false,
+    ],
+    ["no: only two hosts, and the Lease was renewed a second ago", { reachableVoters: 1, voters: 2 }, false],
+    ["yes: only two hosts, and a renewal is missing", { reachableVoters: 1, voters: 2, unchangedMs: 4_700 }, true],
+    [
+      "no: non-voting witnesses prove connectivity but not a majority",
+      { reachableVoters: 1, voters: 4, reachableNonVoters: 3 },
+      false,
+    ],
     [
       "yes: a non-voting witness replied and the suspect's Lease has expired",
-      { seen: 1, stations: 4, beside: 1, lease: "expired" },
+      { reachableVoters: 1, voters: 4, reachableNonVoters: 1, lease: "expired" },
       true,
     ],
     [
       "yes: a non-voting witness replied and the API server is unreachable",
-      { seen: 1, stations: 2, beside: 1, apiUp: false, judging: false },
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 1, apiUp: false, judging: false },
       true,
     ],
-    ["no: two voting hosts, a non-voting witness and a fresh Lease", { seen: 1, stations: 2, beside: 1 }, false],
+    [
+      "no: two voting hosts, a non-voting witness and a fresh Lease",
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 1 },
+      false,
+    ],
     [
       "yes: two voting hosts, a non-voting witness and a missing renewal",
-      { seen: 1, stations: 2, beside: 1, unchangedMs: 4_700 },
+      { reachableVoters: 1, voters: 2, reachableNonVoters: 1, unchangedMs: 4_700 },
       true,
     ],
     [
       "yes: the unresponsive speaker's node replies, which proves connectivity",
-      { kind: "silent", seen: 1, stations: 4 },
+      { kind: "silent", reachableVoters: 1, voters: 4 },
       true,
     ],
-    ["yes: one address is unresponsive and the others reply", { kind: "addresses", seen: 1, stations: 2 }, true],
+    [
+      "yes: one address is unresponsive and the others reply",
+      { kind: "addresses", reachableVoters: 1, voters: 2 },
+      true,
+    ],
   ])("%s", (_, one, proven) => {
     expect(evaluateVerdicts(stateOf(one), NOW).get(KEY)?.actionable).toBe(proven);
   });
 });
 
 test("a verdict expires unless it is repeated within three seconds", () => {
-  const state = stateOf({ seen: 3, stations: 4 });
+  const state = stateOf({ reachableVoters: 3, voters: 4 });
   expect(evaluateVerdicts(state, NOW - 500 + VERDICT_TTL_MS).size).toBe(1);
   expect(evaluateVerdicts(state, NOW - 499 + VERDICT_TTL_MS).size).toBe(0);
 });
 
 test("a verdict does not apply to a new process on that node", () => {
-  const state = stateOf({ seen: 3, stations: 4 });
+  const state = stateOf({ reachableVoters: 3, voters: 4 });
   const before = state.peers.get("n2");
   if (before?.speaker === undefined) throw new Error("the peer is missing");
   const restarted = { ...before, speaker: { ...before.speaker, instance: "i-new" } };
@@ -122,8 +151,8 @@ test("a verdict does not apply to a new process on that node", () => {
 });
 
 test("isolation is per interface, and only where another host could have replied", () => {
-  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 4 }))).toEqual(["eth0"]);
-  expect(isolatedInterfaces(stateOf({ seen: 2, stations: 4 }))).toEqual([]);
-  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 2 }))).toEqual([]);
-  expect(isolatedInterfaces(stateOf({ seen: 1, stations: 4, beside: 1 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ reachableVoters: 1, voters: 4 }))).toEqual(["eth0"]);
+  expect(isolatedInterfaces(stateOf({ reachableVoters: 2, voters: 4 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ reachableVoters: 1, voters: 2 }))).toEqual([]);
+  expect(isolatedInterfaces(stateOf({ reachableVoters: 1, voters: 4, reachableNonVoters: 1 }))).toEqual([]);
 });

@@ -128,7 +128,7 @@ describe("the responder", () => {
         ),
       ).toMatchObject({
         mac: ME,
-        how: "answer",
+        kind: "reply",
       });
     }
   });
@@ -164,9 +164,9 @@ describe("observing other hosts' frames", () => {
     ["arp-gratuitous-request", HELD, "192.0.2.99", "announcement", A],
     ["arp-gratuitous-reply", HELD, "192.0.2.99", "announcement", A],
     ["arp-announcement-kernel", HELD, "192.0.2.10", "announcement", A],
-    ["arp-reply", HELD, "192.0.2.20", "answer", "02:00:00:00:00:0b"],
+    ["arp-reply", HELD, "192.0.2.20", "reply", "02:00:00:00:00:0b"],
     ["arp-probe", LISTENED, "192.0.2.99", "probe", A],
-    ["na-solicited", HELD, "2001:db8::20", "answer", "02:00:00:00:00:0b"],
+    ["na-solicited", HELD, "2001:db8::20", "reply", "02:00:00:00:00:0b"],
     ["na-dad-defence", HELD, "2001:db8::20", "announcement", "02:00:00:00:00:0b"],
     ["na-unsolicited", HELD, "2001:db8::97", "announcement", A],
     ["ns-dad", LISTENED, "2001:db8::99", "probe", A],
@@ -177,11 +177,11 @@ describe("observing other hosts' frames", () => {
     ["arp-request", NOTHING, "", "", ""],
     ["na-unsolicited", NOTHING, "", "", ""],
   ];
-  test.each(rows)("%s", (name, index, address, how, mac) => {
+  test.each(rows)("%s", (name, index, address, kind, mac) => {
     const bytes = frame(name);
     const heard = detectClaim(index, bytes, 0, bytes.length);
-    expect(heard === undefined ? undefined : [heard.indexed.address, heard.how, heard.mac]).toEqual(
-      address === "" ? undefined : [address, how, mac],
+    expect(heard === undefined ? undefined : [heard.indexed.address, heard.kind, heard.mac]).toEqual(
+      address === "" ? undefined : [address, kind, mac],
     );
   });
 
@@ -190,7 +190,7 @@ describe("observing other hosts' frames", () => {
     const outcomes = [ME, ""].map((mac) => {
       const out = new Uint8Array(100);
       const bytes = out.subarray(0, writeDetectorProbe({ ...asked, mac }, A, out, 0));
-      return [answer(HELD, eth0, bytes).outcome, detectClaim(HELD, bytes, 0, bytes.length)?.how];
+      return [answer(HELD, eth0, bytes).outcome, detectClaim(HELD, bytes, 0, bytes.length)?.kind];
     });
     expect(outcomes).toEqual([
       ["arp-reply", undefined],
@@ -218,7 +218,7 @@ describe("observing other hosts' frames", () => {
     bytes[19] = 24;
     writeChecksum(bytes, 14);
     bytes[11] = 0x77;
-    expect(detectClaim(HELD, bytes, 0, bytes.length)).toMatchObject({ how: "announcement", mac: "02:00:00:00:00:77" });
+    expect(detectClaim(HELD, bytes, 0, bytes.length)).toMatchObject({ kind: "announcement", mac: "02:00:00:00:00:77" });
   });
 
   test("ignores a malformed announcement", () => {
@@ -275,7 +275,7 @@ describe("the index", () => {
       lost: new Set(["192.0.2.20"]),
     });
     expect(answer(index, eth0, frame("arp-request")).outcome).toBe("not-held-here");
-    expect(detectClaim(index, frame("arp-reply"), 0, 42)?.how).toBe("answer");
+    expect(detectClaim(index, frame("arp-reply"), 0, 42)?.kind).toBe("reply");
   });
   test("replies on both segments for an address held on two", () => {
     const entries = [...on("eth0", "192.0.2.20"), ...on("eth1", "192.0.2.20")];

@@ -56,7 +56,7 @@ describe("two interfaces on one segment", () => {
     expect([told, asked]).toEqual([[], ["eth1"]]);
     news.onSiblingFrame("eth0", "eth1", 1_001);
     news.onSiblingFrame("eth1", "eth0", 1_002);
-    expect(told).toEqual([{ type: "one-segment", interfaces: ["eth0", "eth1"] }]);
+    expect(told).toEqual([{ type: "same-segment", interfaces: ["eth0", "eth1"] }]);
     expect(asked).toEqual(["eth1"]);
     news.reset();
     news.onSiblingFrame("eth0", "eth1", 1_003);

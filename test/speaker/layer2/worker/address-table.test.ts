@@ -202,7 +202,7 @@ describe("the rate limit on reports of received frames", () => {
     expect(flood).toHaveLength(1000 - 10 - 1);
     expect(tell(A, 999)).toBe(false);
     // Frames from peers are still reported, because they affect this node's addresses.
-    const peer = (how: "announcement" | "probe", key: string) => limit.tryAcquire(key, how, true, 999);
+    const peer = (kind: "announcement" | "probe", key: string) => limit.tryAcquire(key, kind, true, 999);
     expect([peer("announcement", A), peer("announcement", "10.9.9.9")]).toEqual([true, true]);
     // Simultaneous probes from candidates do not hide the new holder's announcement.
     expect(Array.from({ length: 15 }, () => peer("probe", B)).filter(Boolean)).toHaveLength(10);

@@ -29,7 +29,7 @@ describe("frames that queued up during a stall", () => {
     news.onClaim({ ...said, mac: "02:00:00:00:00:03" }, "announcement", true, now);
     news.onClaim(said, "announcement", true, now);
     news.onClaim({ ...said, address: OTHER }, "announcement", false, now);
-    news.onClaim({ ...said, address: OTHER }, "answer", true, now);
+    news.onClaim({ ...said, address: OTHER }, "reply", true, now);
     news.onClaim({ ...said, address: OTHER }, "probe", true, now);
     expect(news.endBacklog()).toEqual([{ address: ADDRESS, mac: said.mac }]);
     expect(told.map((one) => one.type)).toEqual(["heard", "heard", "heard", "heard", "heard"]);
@@ -68,7 +68,7 @@ describe("a peer announces an address that this node holds", () => {
     expect(news.tick(now + MAIN_ACK_TIMEOUT_MS)).toBe(true);
     expect(held()).toEqual([false, true]);
     expect(told).toMatchObject([
-      { type: "heard", how: "announcement" },
+      { type: "heard", kind: "announcement" },
       { type: "lost", loss: 1, addresses: [{ address: ADDRESS, mac: said.mac }] },
     ]);
     expect(news.wakeAt).toBe(Number.POSITIVE_INFINITY);
@@ -92,11 +92,11 @@ describe("a peer announces an address that this node holds", () => {
   test.each([
     ["a foreign host", NEW_ADDRESS_GRACE_MS, "announcement", false],
     ["a peer's probe", NEW_ADDRESS_GRACE_MS, "probe", true],
-    ["a peer's reply", NEW_ADDRESS_GRACE_MS, "answer", true],
+    ["a peer's reply", NEW_ADDRESS_GRACE_MS, "reply", true],
     ["the previous holder, just after the move", NEW_ADDRESS_GRACE_MS - 1, "announcement", true],
-  ] as const)("does not withdraw for %s", (_, forMs, how, isPeer) => {
+  ] as const)("does not withdraw for %s", (_, forMs, kind, isPeer) => {
     const { now, news, held } = holding(forMs);
-    expect(news.onClaim(said, how, isPeer, now)).toBe(true);
+    expect(news.onClaim(said, kind, isPeer, now)).toBe(true);
     expect(news.tick(now + 1_000)).toBe(false);
     expect(held()).toEqual([true, true]);
   });

@@ -12,7 +12,7 @@ import {
 } from "../../../../speaker/layer2/worker/fence.ts";
 
 type Timed = readonly [number, FenceInput];
-const TURN: FenceInput = { type: "turn" };
+const TURN: FenceInput = { type: "iteration" };
 const SIGN: FenceInput = { type: "main-alive" };
 const drained = (dropped = 0, announced: readonly { address: string; mac: string }[] = []): FenceInput => ({
   type: "drained",
