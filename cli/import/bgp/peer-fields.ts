@@ -2,8 +2,8 @@
 import { checkUsable, formatIp, parseIp } from "../../../lib/address/ip.ts";
 import type { BfdTimers } from "../../../lib/model/bgp/peer.ts";
 import type { LabelSelector } from "../../../lib/model/selector.ts";
-import { addNote, type InputLocation } from "../input/report.ts";
-import type { FieldReader } from "./field-reader.ts";
+import type { FieldReader } from "../input/field-reader.ts";
+import type { InputLocation } from "../input/report.ts";
 import type { PasswordSource } from "./passwords.ts";
 
 export interface PeerDraft {
@@ -30,7 +30,7 @@ export const ROUTER_ID_NOTE =
 const AS_TRANS = 23_456;
 
 export function readAsn(reader: FieldReader, field: string): number | undefined {
-  const asn = reader.integer(field, 1, 4_294_967_294);
+  const asn = reader.integerInRange(field, 1, 4_294_967_294);
   return asn === AS_TRANS ? reader.reject(field, "is reserved (AS_TRANS). Use the real AS number") : asn;
 }
 
@@ -47,10 +47,6 @@ export function readRouter(reader: FieldReader, addressField: string, interfaceF
   // Unlike an IPPool, a BGPPeer accepts IPv4 link-local and loopback addresses.
   if (checkUsable(ip.value).ok || /^(169\.254\.|127\.|::1$)/.test(text)) return { addresses: [text] };
   const remedy = "Create a BGPPeer with another address of the router, or with spec.interface for a link-local one";
-  addNote(
-    reader.report,
-    reader.subject,
-    `${reader.location(addressField).path} "${address}" ${PEER_SKIPPED}. ${remedy}`,
-  );
+  reader.note(`${reader.location(addressField).path} "${address}" ${PEER_SKIPPED}. ${remedy}`);
   return undefined;
 }

@@ -1,17 +1,19 @@
 /** Converts the address ranges of other load balancers into the form that an IPPool accepts. */
+
 import { formatIp } from "../../../lib/address/ip.ts";
 import { checkUsableRange, cidrRange, formatRange, parseCidr, rangeSize } from "../../../lib/address/range.ts";
 import { type ParsedRange, parseRanges } from "../../../lib/address/user-input.ts";
 import type { Json } from "../../../lib/model/decode.ts";
+import type { FieldReader } from "../input/field-reader.ts";
 import { readList, readString } from "../input/fields.ts";
-import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
+import { addProblem, type InputLocation } from "../input/report.ts";
 import { formatHostCidr } from "./pools.ts";
 
 /**
  * How a CIDR with host bits, such as `10.0.0.200/24`, is interpreted: as all of 10.0.0.0/24 ("whole-network"), or as
  * 10.0.0.200 to the end of that network ("from-here").
  */
-export type HostBits = "whole-network" | "from-here";
+type HostBits = "whole-network" | "from-here";
 
 const CIDR = /[0-9a-fA-F:.]+\/\d+/g;
 /** Typographic quotes and invisible characters that get pasted from web pages and word processors. */
@@ -30,59 +32,39 @@ const PLACEHOLDERS: readonly { readonly pattern: RegExp; readonly reason: string
 ];
 
 /**
- * Reads the ranges of one pool, and adds a problem (an error for the user) to `report` for each invalid range. The
- * caller must leave out a pool with such a problem, because importing it without that range would take the range's
- * addresses away from their Services.
- * @param noteSubject what any informational note in the report is about, such as "IPPool main"
+ * Reads the ranges in a field of a pool, and reports a problem for each invalid range. The caller must leave out a pool
+ * with such a problem, because importing it without that range would take the range's addresses away from their
+ * Services.
  */
-export function readRanges(
-  report: Report,
-  noteSubject: string,
-  at: InputLocation,
-  raw: Json | undefined,
-  hostBits: HostBits = "whole-network",
-): readonly ParsedRange[] {
-  const isList = Array.isArray(raw);
-  const found = readList(raw).flatMap((item, index) =>
-    readRange(report, noteSubject, isList ? childLocation(at, index) : at, item, hostBits),
+export function readRanges(pool: FieldReader, field: string, hostBits?: HostBits): readonly ParsedRange[] {
+  const value = pool.value(field);
+  const items = readList(value);
+  if (items.length === 0) pool.reject(field, "required value. Add addresses, or remove the pool");
+  return items.flatMap((item, index) =>
+    readRange(pool, Array.isArray(value) ? pool.itemLocation(field, index) : pool.location(field), item, hostBits),
   );
-  if (found.length === 0 && readList(raw).length === 0) {
-    addProblem(report, at, "", "required value. Add addresses, or remove the pool");
-  }
-  return found;
 }
 
-function readRange(
-  report: Report,
-  noteSubject: string,
+/** Like `readRanges`, for one value at `at`. */
+export function readRange(
+  pool: FieldReader,
   at: InputLocation,
   item: Json,
-  hostBits: HostBits,
+  hostBits: HostBits = "whole-network",
 ): readonly ParsedRange[] {
   const text = readString(item)?.replace(TYPOGRAPHY, " ");
-  if (text === undefined) {
-    addProblem(report, at, "", "must be an address range, such as 10.0.0.200-10.0.0.220");
+  const reject = (reason: string): readonly ParsedRange[] => {
+    addProblem(pool.report, at, text ?? "", reason);
     return [];
-  }
+  };
+  if (text === undefined) return reject("must be an address range, such as 10.0.0.200-10.0.0.220");
   const placeholder = PLACEHOLDERS.find(({ pattern }) => pattern.test(text));
-  if (placeholder !== undefined) {
-    addProblem(report, at, text, placeholder.reason);
-    return [];
-  }
-  const parsed = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(report, noteSubject, cidr, hostBits)));
-  if (!parsed.ok) {
-    addProblem(report, at, text, parsed.reason);
-    return [];
-  }
+  if (placeholder !== undefined) return reject(placeholder.reason);
+  const parsed = parseRanges(text.replace(CIDR, (cidr) => withoutHostBits(pool, cidr, hostBits)));
+  if (!parsed.ok) return reject(parsed.reason);
   for (const { range } of parsed.value) {
     const usable = checkUsableRange(range);
-    if (!usable.ok)
-      addProblem(
-        report,
-        at,
-        text,
-        `${usable.reason}, which cannot be assigned to Services. Remove them from the range`,
-      );
+    if (!usable.ok) reject(`${usable.reason}, which cannot be assigned to Services. Remove them from the range`);
   }
   return parsed.value;
 }
@@ -91,7 +73,7 @@ function readRange(
  * Rewrites a CIDR that has host bits set. An IPPool rejects such a CIDR, because load balancers disagree on what it
  * means.
  */
-function withoutHostBits(report: Report, noteSubject: string, text: string, hostBits: HostBits): string {
+function withoutHostBits(pool: FieldReader, text: string, hostBits: HostBits): string {
   const cidr = parseCidr(text);
   if (!cidr.ok) return text;
   const { address, prefixLength } = cidr.value;
@@ -100,7 +82,7 @@ function withoutHostBits(report: Report, noteSubject: string, text: string, host
   if (hostBits === "from-here") return formatRange({ ...network, first: address.value });
   const normalised = `${formatIp({ family: network.family, value: network.first })}/${prefixLength}`;
   const hint = `${text} was converted to ${normalised}, which is how the previous load balancer interpreted it. If ${formatIp(address)} belongs to a router or host, add excluded: [${formatHostCidr(address)}]`;
-  addNote(report, noteSubject, hint);
+  pool.note(hint);
   return normalised;
 }
 

@@ -2,8 +2,9 @@
  * Converts advertisements: the rules for where another load balancer announces a pool. Several can apply to one pool,
  * so they are merged into the single `l2` block of an IPPool.
  */
+
 import type { L2Rules, LabelSelector, PreferredNodes } from "../../../lib/model/selector.ts";
-import { addNote, type Report } from "../input/report.ts";
+import type { FieldReader } from "../input/field-reader.ts";
 import { formatSelector, matchesEverything, mergeSelectors } from "./selectors.ts";
 
 export interface Advertisement {
@@ -18,12 +19,10 @@ export interface Advertisement {
 }
 
 /**
- * Merges the advertisements of one pool into one set of rules. Whatever an IPPool cannot express is reported to the
- * user in a note, which refers to the pool as `noteSubject`.
+ * Merges the advertisements of one pool into one set of rules. Whatever an IPPool cannot express is reported in a note.
  */
 export function mergeAdvertisements(
-  report: Report,
-  noteSubject: string,
+  pool: FieldReader,
   product: string,
   advertisements: readonly Advertisement[],
 ): L2Rules {
@@ -37,11 +36,11 @@ export function mergeAdvertisements(
   if (nodeSelector !== undefined && others.length > 0) {
     const omitted = others.map(formatSelector).join("; or ");
     const text = `Only nodes matching ${formatSelector(nodeSelector)} will announce this pool, because its nodeSelectors cannot be merged into one selector. Not imported: ${omitted}. Add a common label to all these nodes and select that label`;
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   if (hasPerNodeInterfaces(advertisements)) {
     const text = `An IPPool uses one list of interfaces for all nodes, but ${product} used ${advertisements.map(formatInterfacesAndNodes).join(", and ")}. A node with several of these interfaces may announce on any of them`;
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   if (advertisements.some((advertisement) => advertisement.services.length > 0)) {
     const services = advertisements
@@ -49,7 +48,7 @@ export function mergeAdvertisements(
       .map(formatSelector)
       .join("; or ");
     const text = `Berth announces every Service with an address from this pool, but ${product} selected Services by label (${services}). To separate the other Services, create a pool with a serviceSelector`;
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   const preferred = advertisements.flatMap((advertisement) => advertisement.preferred);
   return {

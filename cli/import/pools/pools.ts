@@ -1,10 +1,12 @@
 /** Builds IPPools from the pools read from another load balancer's configuration. */
+
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { type BgpRules, bgpRulesJson } from "../../../lib/model/bgp/rules.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { API_VERSION } from "../../../lib/model/meta.ts";
 import { type L2Rules, type LabelSelector, l2RulesJson, labelSelectorJson } from "../../../lib/model/selector.ts";
+import type { FieldReader } from "../input/field-reader.ts";
 import { addNote, addProblem, type InputLocation, type Report } from "../input/report.ts";
 
 /** A pool expressed in IPPool fields, still under its original name. */
@@ -64,6 +66,20 @@ const MAX_ITEMS = {
 } as const;
 
 /**
+ * Reads the name of a pool object and notes the unknown fields of its spec. `pool` reads that spec, and its notes are
+ * about the resulting IPPool.
+ */
+export function readPoolSpec(
+  object: FieldReader,
+  knownFields: readonly string[],
+): { readonly name: string; readonly pool: FieldReader } {
+  const name = object.child("metadata").requiredName("pool");
+  const spec = object.child("spec");
+  spec.noteUnknown(knownFields);
+  return { name, pool: spec.about(`IPPool ${name}`) };
+}
+
+/**
  * Applies `read` to each item, and drops the items for which it reported a problem. Importing part of a pool would
  * change the addresses of some Services.
  */
@@ -92,7 +108,7 @@ export function namePools(report: Report, drafts: readonly PoolDraft[]): readonl
     const newName = uniqueValidName(name, taken);
     taken.add(newName);
     const noteSubject = `IPPool ${newName}`;
-    // Notes are the report's informational messages, and `about` is their heading. Update it to the pool's new name.
+    // Earlier notes still name the pool by its original name.
     for (const [index, note] of report.notes.entries()) {
       if (note.about === `IPPool ${name}`) report.notes[index] = { ...note, about: noteSubject };
     }

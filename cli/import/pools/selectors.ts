@@ -2,11 +2,12 @@
  * Reads label selectors and merges alternatives. Other load balancers accept a list of selectors of which any one may
  * match, but an IPPool has only one selector each for namespaces, Services and nodes.
  */
-import type { Json } from "../../../lib/model/decode.ts";
+
 import { fields } from "../../../lib/model/decode.ts";
 import { type LabelSelector, matchesSelector, parseLabelSelector } from "../../../lib/model/selector.ts";
+import type { FieldReader } from "../input/field-reader.ts";
 import { readList, readStringMap, readStrings } from "../input/fields.ts";
-import { addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
+import { addProblem, childLocation } from "../input/report.ts";
 
 type Expression = LabelSelector["matchExpressions"][number];
 
@@ -16,14 +17,17 @@ interface Requirements {
   readonly otherExpressions: ReadonlyMap<string, Expression>;
 }
 
-/** Reads a list of label selectors. Values that YAML parsed as numbers or booleans are converted to strings. */
-export function readSelectors(report: Report, at: InputLocation, raw: Json | undefined): readonly LabelSelector[] {
-  return readList(raw).flatMap((item, index) => readSelector(report, childLocation(at, index), item) ?? []);
+/** Leaves out invalid selectors. */
+export function readSelectors(items: readonly FieldReader[]): readonly LabelSelector[] {
+  return items.flatMap((item) => readSelector(item) ?? []);
 }
 
-/** Returns undefined if the selector is invalid, and adds an error to `report` for the input location `at`. */
-export function readSelector(report: Report, at: InputLocation, raw: Json): LabelSelector | undefined {
-  const { matchLabels, matchExpressions, ...unknown } = fields(raw);
+/**
+ * Reports a problem and returns undefined if the selector is invalid. A missing selector matches everything. Values
+ * that YAML parsed as numbers or booleans are converted to strings.
+ */
+export function readSelector({ report, at, raw }: FieldReader): LabelSelector | undefined {
+  const { matchLabels, matchExpressions, ...unknown } = raw;
   const [unknownField] = Object.keys(unknown);
   const selector = parseLabelSelector({
     matchLabels: readStringMap(matchLabels),
@@ -38,12 +42,8 @@ export function readSelector(report: Report, at: InputLocation, raw: Json): Labe
   if (hasValidValues && unknownField === undefined) return selector;
   const remedy =
     "Use matchLabels, or matchExpressions with a key and the operator In or NotIn with values, or Exists or DoesNotExist without";
-  addProblem(
-    report,
-    unknownField === undefined ? at : childLocation(at, unknownField),
-    "",
-    `invalid label selector. ${remedy}`,
-  );
+  const location = unknownField === undefined ? at : childLocation(at, unknownField);
+  addProblem(report, location, "", `invalid label selector. ${remedy}`);
   return undefined;
 }
 

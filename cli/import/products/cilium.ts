@@ -2,16 +2,18 @@
  * Imports from Cilium's LB IPAM: CiliumLoadBalancerIPPools of both API versions, and the L2 announcement policies and
  * BGP objects. The "settings" are Cilium's Helm values or the content of its ConfigMap.
  */
+
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
 import { parseConditions } from "../../../lib/model/conditions.ts";
-import { fields, type Json } from "../../../lib/model/decode.ts";
+import type { Json } from "../../../lib/model/decode.ts";
 import type { LabelSelector } from "../../../lib/model/selector.ts";
-import { noteUnknownFields, readBoolean, readList, readName, readString } from "../input/fields.ts";
+import { type FieldReader, readersOfKind } from "../input/field-reader.ts";
+import { readList, readString } from "../input/fields.ts";
 import { type FoundConfig, type FoundObject, noteUnknownKinds, type ProductMatchers } from "../input/find.ts";
-import { addNote, addProblem, childLocation, type InputLocation, type Report } from "../input/report.ts";
-import { readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
+import { addNote, addProblem, type Report } from "../input/report.ts";
+import { readRange, readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
 import { type Advertisement, mergeAdvertisements } from "../pools/advertisements.ts";
-import { type PoolDraft, readValidItems } from "../pools/pools.ts";
+import { type PoolDraft, readPoolSpec, readValidItems } from "../pools/pools.ts";
 import { formatSelector, fromExpressions, readSelector, toExpressions } from "../pools/selectors.ts";
 import type { ServiceRules } from "../services/migration.ts";
 import { BGP_KINDS, bgpRulesFor, readAdvertisedServices } from "./cilium-bgp.ts";
@@ -56,7 +58,7 @@ export const ciliumServiceRules: ServiceRules = {
 };
 
 export function readCiliumPools(report: Report, { objects, settings }: FoundConfig): readonly PoolDraft[] {
-  const ofKind = (kind: string) => objects.filter(({ raw }) => raw["kind"] === kind);
+  const ofKind = (kind: string) => readersOfKind(report, objects, kind);
   noteUnknownKinds(report, objects, [POOL_KIND, POLICY_KIND, ...BGP_KINDS]);
   if (ofKind(POOL_KIND).length > 0) {
     const text =
@@ -65,8 +67,8 @@ export function readCiliumPools(report: Report, { objects, settings }: FoundConf
   }
   const advertised = readAdvertisedServices(report, objects);
   noteDefaultIpam(report, settings);
-  const policies = ofKind(POLICY_KIND).flatMap((object) => readPolicy(report, object) ?? []);
-  return readValidItems(report, ofKind(POOL_KIND), (object) => readPool(report, object, policies, advertised));
+  const policies = ofKind(POLICY_KIND).flatMap((object) => readPolicy(object.child("spec")) ?? []);
+  return readValidItems(report, ofKind(POOL_KIND), (object) => readPool(object, policies, advertised));
 }
 
 function noteDefaultIpam(report: Report, settings: readonly FoundObject[]): void {
@@ -78,87 +80,76 @@ function noteDefaultIpam(report: Report, settings: readonly FoundObject[]): void
 }
 
 function readPool(
-  report: Report,
-  found: FoundObject,
+  object: FieldReader,
   policies: readonly Advertisement[],
   advertised: readonly LabelSelector[],
 ): PoolDraft | undefined {
-  const { raw, at } = found;
-  const spec = fields(raw["spec"]);
-  const location = childLocation(at, "spec");
-  const name = readName(report, childLocation(at, "metadata"), raw["metadata"]);
-  const noteSubject = `IPPool ${name}`;
-  noteUnknownFields(report, at.object, location, spec, POOL_FIELDS);
-  const conditions = parseConditions(fields(raw["status"])["conditions"]);
+  const { name, pool } = readPoolSpec(object, POOL_FIELDS);
+  const conditions = parseConditions(object.child("status").value("conditions"));
   if (conditions.some(({ type, status }) => /conflict/i.test(type) && status === "True")) {
-    addNote(report, at.object, "Not imported: it overlaps another pool, so Cilium assigns no addresses from it");
+    object.note("Not imported: it overlaps another pool, so Cilium assigns no addresses from it");
     return undefined;
   }
-  const selector = readSelector(report, childLocation(location, "serviceSelector"), spec["serviceSelector"] ?? {});
+  const selector = readSelector(pool.child("serviceSelector"));
   if (selector === undefined) return undefined;
-  const isDisabled = readBoolean(report, location, spec, "disabled") === true;
+  const isDisabled = pool.isTrue("disabled");
   if (isDisabled) {
     const text =
       "The pool is disabled in Cilium. Berth will not assign its addresses automatically, but Services can still request them";
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   const matching = policiesFor(policies, selector);
-  const bgp = bgpRulesFor(report, advertised, selector);
+  const bgp = bgpRulesFor(pool.report, advertised, selector);
   if (bgp === undefined && matching.length === 0) {
     const text = `No ${POLICY_KIND} in the input announces this pool, and no BGP advertisement does, but Berth will announce it from every node. If you have either, import it too`;
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
-  const access = convertSelector(report, noteSubject, selector);
+  const access = convertSelector(pool, selector);
   return {
-    at,
+    at: object.at,
     name,
-    ranges: readBlocks(report, noteSubject, found),
+    ranges: readBlocks(pool, object.value("apiVersion") === "cilium.io/v2alpha1"),
     ...access,
     autoAssign: access.autoAssign && !isDisabled,
-    l2: matching.length === 0 ? undefined : mergeAdvertisements(report, noteSubject, "Cilium", matching),
+    l2: matching.length === 0 ? undefined : mergeAdvertisements(pool, "Cilium", matching),
     bgp,
   };
 }
 
 /** `cidrs` is the name that `blocks` had until Cilium 1.15. Those versions reserve a CIDR's ends by default. */
-function readBlocks(report: Report, noteSubject: string, { raw, at }: FoundObject): readonly ParsedRange[] {
-  const spec = fields(raw["spec"]);
-  const location = childLocation(at, "spec");
-  const blocks = ["blocks", "cidrs"].flatMap((field) =>
-    readList(spec[field]).map((block, index) => ({ block, at: childLocation(childLocation(location, field), index) })),
-  );
-  if (blocks.length === 0) return readRanges(report, noteSubject, childLocation(location, "blocks"), undefined);
-  const ranges = blocks.flatMap(({ block, at }) => readBlock(report, noteSubject, at, block));
+function readBlocks(pool: FieldReader, isAlphaVersion: boolean): readonly ParsedRange[] {
+  const blocks = ["blocks", "cidrs"].flatMap((field) => {
+    const values = readList(pool.value(field));
+    return pool.items(field).map((block, index) => ({ block, value: values[index] }));
+  });
+  if (blocks.length === 0) return readRanges(pool, "blocks");
+  const ranges = blocks.flatMap(({ block, value }) => readBlock(block, value));
   const trimmed = ranges.map(withoutFirstAndLast);
-  const allowsEnds = readBoolean(report, location, spec, "allowFirstLastIPs");
-  if (allowsEnds === false || (allowsEnds === undefined && readList(spec["cidrs"]).length > 0)) return trimmed;
+  const allowsEnds = pool.boolean("allowFirstLastIPs");
+  if (allowsEnds === false || (allowsEnds === undefined && pool.items("cidrs").length > 0)) return trimmed;
   const hasEnds = trimmed.some((range, index) => range !== ranges[index]);
-  if (allowsEnds === undefined && hasEnds && raw["apiVersion"] === "cilium.io/v2alpha1") {
+  if (allowsEnds === undefined && hasEnds && isAlphaVersion) {
     const text =
       "The first and last address of each CIDR are included, as in Cilium 1.16 and later. Earlier versions reserve them. To keep them unused, add them to spec.excluded";
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   return ranges;
 }
 
-function readBlock(report: Report, noteSubject: string, at: InputLocation, block: Json): readonly ParsedRange[] {
-  noteUnknownFields(report, noteSubject, at, fields(block), ["cidr", "start", "stop"]);
-  const [cidr, start, stop] = ["cidr", "start", "stop"].map((field) => readString(fields(block)[field]));
-  if (cidr) return readRanges(report, noteSubject, childLocation(at, "cidr"), cidr);
-  if (start) return readRanges(report, noteSubject, at, stop ? `${start}-${stop}` : start);
-  addProblem(
-    report,
-    at,
-    readString(block) ?? stop ?? "",
-    "must have cidr, or start with an optional stop in the same list item",
-  );
+/** @param value the list item itself, which the problem quotes if it is not an object */
+function readBlock(block: FieldReader, value: Json | undefined): readonly ParsedRange[] {
+  block.noteUnknown(["cidr", "start", "stop"]);
+  const [start, stop] = [block.text("start"), block.text("stop")];
+  if (block.text("cidr") !== "") return readRanges(block, "cidr");
+  if (start !== "") return readRange(block, block.at, stop === "" ? start : `${start}-${stop}`);
+  const reason = "must have cidr, or start with an optional stop in the same list item";
+  addProblem(block.report, block.at, readString(value) ?? stop, reason);
   return [];
 }
 
 /** Splits Cilium's Service selector into an IPPool's rules. An IPPool cannot select Services by name. */
 function convertSelector(
-  report: Report,
-  noteSubject: string,
+  pool: FieldReader,
   selector: LabelSelector,
 ): Pick<PoolDraft, "autoAssign" | "namespaces" | "namespaceSelector" | "serviceSelector"> {
   const {
@@ -174,9 +165,7 @@ function convertSelector(
     const outcome = autoAssign
       ? "The Services that it excludes can get addresses from this pool. To prevent that, exclude them by label"
       : "The pool has autoAssign: false instead. Name it in the berth.dev/pool annotation of these Services";
-    addNote(
-      report,
-      noteSubject,
+    pool.note(
       `An IPPool cannot select Services by name, so ${formatSelector(fromExpressions(byName))} was not imported. ${outcome}`,
     );
   }

@@ -5,8 +5,8 @@
 import type { ReservedAddress } from "../../../controller/ipam/pools/reserved-addresses.ts";
 import { parseIp } from "../../../lib/address/ip.ts";
 import { fields, type JsonObject, sortedJson } from "../../../lib/model/decode.ts";
-import { FieldReader } from "../bgp/field-reader.ts";
 import { type PeerDraft, readAsn, readRouter } from "../bgp/peer-fields.ts";
+import { FieldReader, settingsReader } from "../input/field-reader.ts";
 import { readList, readString, readStringMap } from "../input/fields.ts";
 import { type FoundConfig, type FoundObject, findSpeakerContainer } from "../input/find.ts";
 import type { SpeakerChart } from "../input/helm.ts";
@@ -78,14 +78,17 @@ export function noteUnreadSettings(report: Report, { speakers }: FoundConfig): v
 }
 
 export function readKubeVipPeers(report: Report, found: FoundConfig): readonly PeerDraft[] {
-  const instances = findKubeVipSpeakers(found).map((speaker) => ({ at: speaker.at, env: readEnvironment(speaker) }));
-  const skip = ({ object, file }: FoundObject["at"], text: string): readonly PeerDraft[] => {
-    addNote(report, object || file, text);
+  const instances = findKubeVipSpeakers(found).map((speaker) => ({
+    source: settingsReader(report, speaker),
+    env: readEnvironment(speaker),
+  }));
+  const skip = ({ source }: { readonly source: FieldReader }, text: string): readonly PeerDraft[] => {
+    source.note(text);
     return [];
   };
-  for (const { at } of instances.filter(({ env }) => isTrue(env["vip_routingtable"])))
+  for (const instance of instances.filter(({ env }) => isTrue(env["vip_routingtable"])))
     skip(
-      at,
+      instance,
       "Leaves announcing to a routing daemon, but Berth adds no routes for it to read. Create a BGPPeer for the router, or for that daemon",
     );
   const withBgp = instances.filter(({ env }) => isTrue(env["bgp_enable"]));
@@ -94,23 +97,23 @@ export function readKubeVipPeers(report: Report, found: FoundConfig): readonly P
   const controlPlane = withBgp.find(({ env }) => isTrue(env["cp_enable"]));
   if (controlPlane !== undefined)
     return skip(
-      controlPlane.at,
+      controlPlane,
       "Its BGP peers were not imported. kube-vip keeps its sessions for the control plane address, and a router accepts one session from each node. Create a BGPPeer whose nodeSelector leaves out kube-vip's nodes, or switch kube-vip to ARP first",
     );
   const settingsOf = (env: Environment) =>
     sortedJson(Object.fromEntries(Object.entries(env).filter(([name]) => SETTING.test(name))));
   if (withBgp.some(({ env }) => settingsOf(env) !== settingsOf(first.env)))
     return skip(
-      first.at,
+      first,
       "Its BGP peers were not imported, because another kube-vip has different settings. Create a BGPPeer with a nodeSelector for each",
     );
   return listPeerFields(first.env).flatMap((raw, index) => {
     // The messages of a FieldReader quote values, which may be parts of a password here.
-    const reader = new FieldReader({ notes: [], problems: [] }, "", first.at, raw);
+    const reader = new FieldReader({ notes: [], problems: [] }, "", first.source.at, raw);
     const peer = readPeer(reader);
     if (peer === undefined || reader.report.problems.length > 0)
       return skip(
-        first.at,
+        first,
         `BGP peer ${index + 1} was not imported, because its address or one of its numbers is not valid. Check bgp_peers, bgp_peeraddress, bgp_peeras, bgp_as and bgp_hold_time`,
       );
     const omitted = [
@@ -159,8 +162,8 @@ function readPeer(reader: FieldReader): PeerDraft | undefined {
     asn,
     nodeGroups: [{ localASN }],
     router,
-    port: reader.integer("port", 1, 65_535),
-    holdSeconds: reader.integer("holdSeconds", 3, 65_535) ?? DEFAULT_HOLD_SECONDS,
+    port: reader.integerInRange("port", 1, 65_535),
+    holdSeconds: reader.integerInRange("holdSeconds", 3, 65_535) ?? DEFAULT_HOLD_SECONDS,
     password: reader.text("password") === "" ? undefined : { identity: reader.text("password") },
   };
 }

@@ -1,18 +1,18 @@
 /**
  * Imports from kube-vip. The ConfigMap of its cloud provider (the "settings") holds the ranges for each namespace. The
  * control plane's address is not imported and stays with kube-vip.
- *
- * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object.
  */
+
 import { formatIp } from "../../../lib/address/ip.ts";
 import { rangeContains, rangeSize } from "../../../lib/address/range.ts";
 import type { ParsedRange } from "../../../lib/address/user-input.ts";
-import { fields, type Json, parseJson } from "../../../lib/model/decode.ts";
+import { fields, parseJson } from "../../../lib/model/decode.ts";
 import type { Service } from "../../../lib/model/service.ts";
-import { readBoolean, readList, readString, readStringMap } from "../input/fields.ts";
-import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts";
-import { addNote, childLocation, type Report } from "../input/report.ts";
-import { readRanges, withoutFirstAndLast } from "../pools/addresses.ts";
+import { type FieldReader, settingsReader } from "../input/field-reader.ts";
+import { readList, readString, readStringMap } from "../input/fields.ts";
+import type { FoundConfig, ProductMatchers } from "../input/find.ts";
+import { addNote, type Report } from "../input/report.ts";
+import { readRange, withoutFirstAndLast } from "../pools/addresses.ts";
 import { type PoolDraft, readValidItems } from "../pools/pools.ts";
 import type { ServiceRequests, ServiceRules } from "../services/migration.ts";
 import type { RecordedUse } from "../services/recorded-use.ts";
@@ -53,7 +53,6 @@ export const kubeVipServiceRules: ServiceRules = {
     Object.keys(meta.annotations).some((name) => name.startsWith("kube-vip.io/")),
   isIgnored: ({ meta }) => meta.annotations["kube-vip.io/ignore"] === "true",
   readRequests,
-  /** An annotation that matches `all` but not `known` is reported to the user as unsupported. */
   annotations: { all: /^kube-vip\.io\//, known: new RegExp(`/(${KNOWN_ANNOTATIONS})$`) },
 };
 
@@ -78,7 +77,7 @@ export function readKubeVipPools(report: Report, found: FoundConfig): readonly P
   noteUnreadSettings(report, found);
   const { l2, bgp } = readKubeVipAnnouncement(found);
   return found.settings
-    .flatMap((config) => readSettings(report, config))
+    .flatMap((config) => readSettings(settingsReader(report, config)))
     .map((draft) => ({
       ...draft,
       excluded: controlPlane.filter((ip) => draft.ranges.some(({ range }) => rangeContains(range, ip))),
@@ -100,7 +99,8 @@ export function readKubeVipUse({ settings }: FoundConfig): readonly RecordedUse[
 }
 
 /** The order of precedence for a namespace is its `cidr-` key, cidr-global, its `range-` key, then range-global. */
-function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
+function readSettings(settings: FieldReader): readonly PoolDraft[] {
+  const { raw } = settings;
   const keys = Object.keys(raw).filter((key) => RANGE_KEY.test(key));
   const isEffective = (key: string): boolean => {
     const [, kind, namespace] = RANGE_KEY.exec(key) ?? [];
@@ -108,51 +108,48 @@ function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDr
   };
   for (const key of keys.filter((candidate) => !isEffective(candidate))) {
     const text = `${key} was not imported: a cidr- key takes precedence, so kube-vip never assigns these addresses. To use them, create an IPPool`;
-    addNote(report, at.object || at.file, text);
+    settings.note(text);
   }
   const unknown = Object.keys(raw).filter((key) => !RANGE_KEY.test(key) && !OPTION_KEY.test(key));
-  if (unknown.length > 0) addNote(report, at.object || at.file, `Unknown key ${unknown.join(", ")} was not imported`);
-  if (readString(raw["search-order"]) === "desc") {
-    const text = "search-order: desc was not imported: Berth assigns the lowest free address first";
-    addNote(report, at.object || at.file, text);
-  }
-  const sharing = Object.keys(raw).filter((key) => key.startsWith("allow-share-") && readString(raw[key]) === "true");
+  if (unknown.length > 0) settings.note(`Unknown key ${unknown.join(", ")} was not imported`);
+  if (settings.text("search-order") === "desc")
+    settings.note("search-order: desc was not imported: Berth assigns the lowest free address first");
+  const sharing = Object.keys(raw).filter((key) => key.startsWith("allow-share-") && settings.text(key) === "true");
   if (sharing.length > 0) {
     const text = `${sharing.join(", ")}: kube-vip lets new Services share any address whose ports are free. Berth shares an address only between Services with the same berth.dev/sharing-key, so the pools may run out sooner`;
-    addNote(report, at.object || at.file, text);
+    settings.note(text);
   }
-  return readValidItems(report, keys.filter(isEffective), (key) => readPool(report, { raw, at }, key));
+  return readValidItems(settings.report, keys.filter(isEffective), (key) => readPool(settings, key));
 }
 
-function readPool(report: Report, { raw, at }: FoundObject, key: string): PoolDraft | undefined {
+function readPool(settings: FieldReader, key: string): PoolDraft | undefined {
   const namespace = RANGE_KEY.exec(key)?.[2] ?? "";
   const isGlobal = namespace === "global";
-  const noteSubject = `IPPool ${namespace}`;
-  const parts = (readString(raw[key]) ?? "").split(",").map((part) => part.trim());
+  const pool = settings.about(`IPPool ${namespace}`);
+  const parts = settings
+    .text(key)
+    .split(",")
+    .map((part) => part.trim());
   const ranges = parts.filter((part) => part !== "" && !DHCP_ADDRESS.test(part));
   if (ranges.length < parts.length && parts.some((part) => DHCP_ADDRESS.test(part))) {
     const text = `${key} uses DHCP, which Berth does not support. Create an IPPool with addresses outside the DHCP server's range`;
-    addNote(report, at.object || at.file, text);
+    settings.note(text);
     if (ranges.length === 0) return undefined;
   }
-  const skipsEnds = readBoolean(report, at, raw, "skip-end-ips-in-cidr") === true;
-  const found = readRanges(report, noteSubject, childLocation(at, key), ranges.join(",") as Json);
+  const skipsEnds = settings.isTrue("skip-end-ips-in-cidr");
+  const found = readRange(pool, settings.location(key), ranges.join(","));
   if (!isGlobal)
-    addNote(
-      report,
-      noteSubject,
-      "When this pool is full, Services in its namespace get addresses from the unrestricted pools",
-    );
+    pool.note("When this pool is full, Services in its namespace get addresses from the unrestricted pools");
   const ends = found
     .filter((parsed) => skipsEnds && withoutFirstAndLast(parsed) !== parsed)
     .flatMap(({ range: { family, first, last } }) => [first, last].map((value) => formatIp({ family, value })));
   if (ends.length > 0) {
     const text = `The first and last address of each CIDR are omitted (${ends.join(", ")}), because skip-end-ips-in-cidr is set. A Service that still uses one keeps it only if another IPPool contains it`;
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
-  const name = readString(raw[`interface-${namespace}`] ?? raw["interface-global"]) ?? "";
+  const name = readString(settings.value(`interface-${namespace}`) ?? settings.value("interface-global")) ?? "";
   return {
-    at: childLocation(at, key),
+    at: settings.location(key),
     name: namespace,
     ranges: skipsEnds ? found.map(withoutFirstAndLast) : found,
     autoAssign: true,

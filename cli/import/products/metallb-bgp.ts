@@ -1,14 +1,14 @@
 /** Reads MetalLB's BGP settings, from its custom resources and from the ConfigMap of 0.12 and earlier. */
+
 import { parseCommunity } from "../../../lib/model/bgp/attributes.ts";
 import type { BgpRules, RouteRule } from "../../../lib/model/bgp/rules.ts";
-import { fields, type Json } from "../../../lib/model/decode.ts";
 import type { LabelSelector } from "../../../lib/model/selector.ts";
-import { FieldReader } from "../bgp/field-reader.ts";
 import type { PasswordSource } from "../bgp/passwords.ts";
 import { PEER_SKIPPED, type PeerDraft, ROUTER_ID_NOTE, readAsn, readRouter, VRF_NOTE } from "../bgp/peer-fields.ts";
-import { readList, readName, readString, readStringMap, readStrings } from "../input/fields.ts";
+import { FieldReader, readersOfKind } from "../input/field-reader.ts";
+import { readString } from "../input/fields.ts";
 import type { FoundObject } from "../input/find.ts";
-import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
+import { addProblem, type Report } from "../input/report.ts";
 import { readValidItems } from "../pools/pools.ts";
 import { formatSelector, matchesEverything, mergeSelectors, readSelectors } from "../pools/selectors.ts";
 
@@ -40,55 +40,54 @@ export function spellForConfigMap(field: string): string {
   return field.replace(/([a-z])([A-Z])/g, "$1-$2").toLowerCase();
 }
 
-export function specReader(report: Report, { raw, at }: FoundObject): FieldReader {
-  return new FieldReader(report, at.object, childLocation(at, "spec"), raw["spec"]);
-}
-
-export function readCommunityAliases(communities: readonly FoundObject[]): CommunityAliases {
-  const aliases = communities.flatMap(({ raw }) => readList(fields(raw["spec"])["communities"]).map(readStringMap));
-  return new Map(aliases.map(({ name = "", value = "" }) => [name, value]));
+export function readCommunityAliases(communities: readonly FieldReader[]): CommunityAliases {
+  const aliases = communities.flatMap((object) => object.child("spec").items("communities"));
+  return new Map(aliases.map((alias) => [alias.text("name"), alias.text("value")]));
 }
 
 /** Converts all advertisements of one pool. Without any, as in the older formats, the pool gets the default route. */
 export function readBgpRules(
-  pool: string,
+  pool: FieldReader,
   advertisements: readonly FieldReader[],
   aliases: CommunityAliases,
 ): BgpRules {
   const routes = advertisements.flatMap((spec) => {
-    spec.noteUnknown(ADVERTISEMENT_FIELDS);
+    spec.withoutEmptyKeys().noteUnknown(ADVERTISEMENT_FIELDS);
     const services = readAlternatives(spec, "serviceSelectors").filter((selector) => selector !== undefined);
     if (services.length === 0) return readRoutes(spec, aliases);
     // One of several advertisements singles out some Services, for example to blackhole them. It must not apply to all.
     const isOnly = advertisements.length === 1;
     const outcome = isOnly ? "its routes apply to every Service of this pool" : "its routes were not imported";
     const text = `${spec.subject} has serviceSelectors (${services.map(formatSelector).join("; or ")}), which Berth does not support, so ${outcome}. Give these Services a pool of their own, with a serviceSelector and spec.bgp`;
-    addNote(spec.report, `IPPool ${pool}`, text);
+    pool.note(text);
     return isOnly ? readRoutes(spec, aliases) : [];
   });
-  if (advertisements[0] === undefined || routes.length > 0) return { peers: undefined, routes };
+  if (advertisements.length === 0 || routes.length > 0) return { peers: undefined, routes };
   const text =
     "No route is left, so spec.bgp.peers is empty and Berth announces nothing by BGP. Set spec.bgp.routes instead";
-  addNote(advertisements[0].report, `IPPool ${pool}`, text);
+  pool.note(text);
   return { peers: [] };
 }
 
 function readRoutes(spec: FieldReader, aliases: CommunityAliases): readonly RouteRule[] {
-  const communities = readStrings(spec.value("communities")).flatMap((name, index) => {
+  const communities = spec.strings("communities").flatMap((name, index) => {
     const parsed = parseCommunity(aliases.get(name) ?? name);
     if (parsed.ok) return parsed.value.join(":");
     const reason = `${parsed.reason}. If it is an alias, add its definition to the input`;
-    addProblem(spec.report, childLocation(spec.location("communities"), index), name, reason);
+    addProblem(spec.report, spec.itemLocation("communities", index), name, reason);
     return [];
   });
-  const peers = readStrings(spec.value("peers"));
+  const peers = spec.strings("peers");
   const route = {
     peers: peers.length === 0 ? undefined : peers,
-    prefixLength: { 4: spec.integer("aggregationLength", 1, 32), 6: spec.integer("aggregationLengthV6", 1, 128) },
+    prefixLength: {
+      4: spec.integerInRange("aggregationLength", 1, 32),
+      6: spec.integerInRange("aggregationLengthV6", 1, 128),
+    },
     attributes: {
       communities: communities.length === 0 ? undefined : communities,
-      localPreference: spec.integer("localPref", 0, 4_294_967_295),
-      prepend: spec.integer("asPathPrepend", 0, 32),
+      localPreference: spec.integerInRange("localPref", 0, 4_294_967_295),
+      prepend: spec.integerInRange("asPathPrepend", 0, 32),
     },
   };
   return readAlternatives(spec, "nodeSelectors").map((nodeSelector) => ({ ...route, nodeSelector }));
@@ -96,11 +95,11 @@ function readRoutes(spec: FieldReader, aliases: CommunityAliases): readonly Rout
 
 /** Returns at least one selector, of which any may match. Undefined matches everything. */
 function readAlternatives(spec: FieldReader, field: string): readonly (LabelSelector | undefined)[] {
-  const raw = readList(spec.value(field)).map((item): Json => {
-    const { "match-labels": matchLabels, "match-expressions": matchExpressions, ...rest } = fields(item);
-    return { matchLabels, matchExpressions, ...rest };
+  const items = spec.items(field).map(({ report, subject, at, raw }) => {
+    const { "match-labels": matchLabels, "match-expressions": matchExpressions, ...rest } = raw;
+    return new FieldReader(report, subject, at, { matchLabels, matchExpressions, ...rest });
   });
-  const selectors = mergeSelectors(readSelectors(spec.report, spec.location(field), raw));
+  const selectors = mergeSelectors(readSelectors(items));
   return selectors.length === 0 || selectors.some(matchesEverything) ? [undefined] : selectors;
 }
 
@@ -110,23 +109,26 @@ export function readPeers(
   objects: readonly FoundObject[],
   configMaps: readonly FoundObject[],
 ): readonly PeerDraft[] {
-  const ofKind = (kind: string) => objects.filter(({ raw }) => raw["kind"] === kind);
   const settings = configMaps.map(({ raw, at }) => new FieldReader(report, "", at, raw, spellForConfigMap));
   const profileReaders = [
-    ...ofKind("BFDProfile").map((object) => specReader(report, object)),
-    ...settings.flatMap((all) => all.items("bfdProfiles", (item) => `BFDProfile ${readString(fields(item)["name"])}`)),
+    ...readersOfKind(report, objects, "BFDProfile").map((object) => object.child("spec")),
+    ...settings
+      .flatMap((all) => all.items("bfdProfiles"))
+      .map((item) => item.about(`BFDProfile ${readString(item.value("name"))}`)),
   ];
   const profiles = new Map(profileReaders.map((profile) => [profile.subject, profile]));
   // Peers in the ConfigMap have no names.
-  const unnamed = settings.flatMap((all) => all.items("peers", (_, index) => `BGPPeer peer-${index + 1}`));
+  const unnamed = settings.flatMap((all) =>
+    all.items("peers").map((spec, index) => ({ spec, name: `peer-${index + 1}` })),
+  );
   return [
-    ...readValidItems(report, ofKind("BGPPeer"), (object) => {
-      const name = readName(report, childLocation(object.at, "metadata"), object.raw["metadata"], "peer");
-      const namespace = readString(fields(object.raw["metadata"])["namespace"]) || "metallb-system";
-      return readPeer(specReader(report, object), name, namespace, profiles);
+    ...readValidItems(report, readersOfKind(report, objects, "BGPPeer"), (object) => {
+      const metadata = object.child("metadata");
+      const namespace = metadata.text("namespace") || "metallb-system";
+      return readPeer(object.child("spec"), metadata.requiredName("peer"), namespace, profiles);
     }),
-    ...readValidItems(report, unnamed, (spec) =>
-      readPeer(spec, spec.subject.replace("BGPPeer ", ""), undefined, profiles),
+    ...readValidItems(report, unnamed, ({ spec, name }) =>
+      readPeer(spec.about(`BGPPeer ${name}`), name, undefined, profiles),
     ),
   ];
 }
@@ -148,7 +150,7 @@ function readPeer(
   const asn = requireAsn(isInternal ? "myASN" : "peerASN");
   const router = readRouter(spec, "peerAddress", "interface");
   if (localASN === undefined || asn === undefined || router === undefined) return undefined;
-  spec.noteUnknown(PEER_FIELDS);
+  spec.withoutEmptyKeys().noteUnknown(PEER_FIELDS);
   spec.noteIfSet("routerID", ROUTER_ID_NOTE);
   spec.noteIfSet("connectTime", "was not imported. Berth reconnects within seconds, so no action is needed");
   spec.noteIfSet(
@@ -165,7 +167,7 @@ function readPeer(
     asn,
     nodeGroups: readAlternatives(spec, "nodeSelectors").map((selector) => ({ localASN, selector })),
     router,
-    port: spec.integer("peerPort", 1, 65_535),
+    port: spec.integerInRange("peerPort", 1, 65_535),
     // MetalLB derives a missing hold time from the keepalive time. Berth does the reverse.
     holdSeconds: readHoldSeconds(spec, "holdTime", 1) ?? readHoldSeconds(spec, "keepaliveTime", 3),
     bfd: readBfd(spec, profiles),
@@ -196,7 +198,7 @@ function readBfd(spec: FieldReader, profiles: ReadonlyMap<string, FieldReader>):
     const text = "is not in the input, so BFD uses Berth's default timers. To keep yours, import the profile too";
     return spec.noteIfSet("bfdProfile", text) ? {} : undefined;
   }
-  profile.noteUnknown(BFD_FIELDS);
+  profile.withoutEmptyKeys().noteUnknown(BFD_FIELDS);
   profile.noteIfSet(
     "echoMode",
     "was not imported. Berth has no echo mode. For faster detection, lower spec.bfd.intervalMs",
@@ -206,12 +208,12 @@ function readBfd(spec: FieldReader, profiles: ReadonlyMap<string, FieldReader>):
   // Both programs default to 300 ms. MetalLB's minimum is 10 ms, and Berth's is 50 ms.
   const intervals = ["receiveInterval", "transmitInterval"].map((field) => ({
     field,
-    ms: profile.integer(field, 10, 60_000) ?? 300,
+    ms: profile.integerInRange(field, 10, 60_000) ?? 300,
   }));
   const intervalMs = Math.max(50, ...intervals.map(({ ms }) => ms));
   const text = `became ${intervalMs}, because Berth uses one interval of at least 50 ms in both directions. Check spec.bfd.intervalMs`;
   for (const { field, ms } of intervals) if (ms !== intervalMs) profile.noteIfSet(field, text);
-  return { intervalMs, multiplier: profile.integer("detectMultiplier", 2, 255) };
+  return { intervalMs, multiplier: profile.integerInRange("detectMultiplier", 2, 255) };
 }
 
 function readPassword(spec: FieldReader, peer: string, namespace: string | undefined): PasswordSource | undefined {
@@ -223,12 +225,7 @@ function readPassword(spec: FieldReader, peer: string, namespace: string | undef
       object: inObject("bgppeers.metallb.io", peer, "{{.spec.password}}"),
     };
   if (spec.text("passwordSecret") !== "")
-    addProblem(
-      spec.report,
-      spec.location("passwordSecret"),
-      "",
-      "must be an object. Put the Secret's name in its field name",
-    );
+    spec.reject("passwordSecret", "must be an object. Put the Secret's name in its field name", "");
   // MetalLB reads the Secret from its own namespace, whatever the reference says.
   const secret = spec.child("passwordSecret").text("name");
   if (secret === "") return undefined;

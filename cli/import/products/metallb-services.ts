@@ -15,18 +15,12 @@ const LEGACY_PREFIX = "metallb.universe.tf/";
 
 export const metallbServiceRules: ServiceRules = {
   product: "MetalLB",
-  /** Whether the Service is marked as managed by MetalLB. */
   isManaged: ({ meta }) =>
     Object.keys(meta.annotations).some((name) => name.startsWith(CURRENT_PREFIX) || name.startsWith(LEGACY_PREFIX)),
-  /**
-   * The Service's requests (pool, addresses, sharing key) need no converting, because Berth reads MetalLB's annotations
-   * directly.
-   */
   readRequests: () => ({}),
   hasCompatibleAnnotations: true,
   fixAnnotations,
-  // The import reports an annotation as unsupported if it matches `all` but not `known`. These patterns match nothing,
-  // because Berth's controller reports misspelt MetalLB annotations itself.
+  // These patterns match nothing, because Berth's controller reports misspelt MetalLB annotations itself.
   annotations: { all: /^$/, known: /^$/ },
 };
 
@@ -66,8 +60,8 @@ function updatePoolName(
 }
 
 /**
- * Removes the addresses that the Service cannot keep under Berth (`lostAddresses`) from the annotation that requests
- * them. If it requested an address that Berth never allocates, it would get no address at all.
+ * Removes the addresses that the Service cannot keep under Berth from the annotation that requests them. If it
+ * requested an address that Berth never allocates, it would get no address at all.
  */
 function removeLostAddresses({ service, lostAddresses }: ServiceMigration, annotation: string): AnnotationPatch {
   const parsed = parseAddresses(service.meta.annotations[annotation] ?? "");

@@ -1,26 +1,15 @@
 /**
  * Imports from MetalLB: IPAddressPools with their advertisements, the older AddressPools, and the original ConfigMap
  * format. "Settings" are the content of that ConfigMap, or Helm values.
- *
- * `at` is a location in the input, and `at.object` is the kind and name of the object there, or "" outside an object. A
- * `PoolDraft` is an imported pool, expressed in the fields of Berth's IPPool but still under its original name.
  */
+
 import type { BgpRules } from "../../../lib/model/bgp/rules.ts";
 import { asInteger, fields, type Json } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
-import { FieldReader } from "../bgp/field-reader.ts";
 import type { PeerDraft } from "../bgp/peer-fields.ts";
-import {
-  noteUnknownFields,
-  readBoolean,
-  readInteger,
-  readList,
-  readName,
-  readString,
-  readStringMap,
-  readStrings,
-} from "../input/fields.ts";
+import { FieldReader, objectReader, settingsReader } from "../input/field-reader.ts";
+import { readString, readStrings } from "../input/fields.ts";
 import {
   type FoundConfig,
   type FoundObject,
@@ -28,18 +17,17 @@ import {
   noteUnknownKinds,
   type ProductMatchers,
 } from "../input/find.ts";
-import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
+import { addNote, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
 import { mergeAdvertisements } from "../pools/advertisements.ts";
 import { speakersOrHelmValues } from "../pools/placement.ts";
-import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
+import { type PoolDraft, readPoolSpec, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import { formatSelector, mergeSelectors, readSelectors } from "../pools/selectors.ts";
 import {
   type CommunityAliases,
   readBgpRules,
   readCommunityAliases,
   readPeers,
-  specReader,
   spellForConfigMap,
 } from "./metallb-bgp.ts";
 import { type L2Advertisement, type PoolMatcher, readAdvertisement, readPoolMatcher } from "./metallb-l2.ts";
@@ -67,14 +55,8 @@ const POOL_KINDS = ["IPAddressPool", "AddressPool"];
 const STATUS_KINDS = ["ServiceL2Status", "ServiceBGPStatus", "ConfigurationState"];
 const BGP_KINDS = ["BGPPeer", "BGPAdvertisement", "BFDProfile", "Community", FRR_KIND];
 const POOL_FIELDS = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocation", "protocol", "bgpAdvertisements"];
-const CONFIG_MAP_POOL_FIELDS = [
-  "name",
-  "protocol",
-  "addresses",
-  "auto-assign",
-  "avoid-buggy-ips",
-  "bgp-advertisements",
-];
+const CONFIG_MAP_POOL_FIELDS = ["name", "protocol", "addresses", "autoAssign", "avoidBuggyIPs", "bgpAdvertisements"];
+const ALLOCATION_FIELDS = ["priority", "namespaces", "namespaceSelectors", "serviceSelectors"];
 const CONFIG_MAP_FIELDS = ["address-pools", "peers", "bgp-communities", "bfd-profiles"];
 const MAX_NAMES_PER_MESSAGE = 5;
 
@@ -88,38 +70,39 @@ export function readMetallbPools(report: Report, found: FoundConfig): readonly P
   noteUnknownKinds(report, found.objects, [...POOL_KINDS, ...BGP_KINDS, ...STATUS_KINDS, "L2Advertisement", "MetalLB"]);
   const objects = keepMetallbNamespace(report, found.objects);
   const ofKind = (...kinds: readonly string[]) =>
-    objects.filter(({ raw }) => kinds.includes(readString(raw["kind"]) ?? ""));
+    objects.map((object) => objectReader(report, object)).filter((object) => kinds.includes(object.text("kind")));
+  const specsOf = (...kinds: readonly string[]) => ofKind(...kinds).map((object) => object.child("spec"));
   const pools = ofKind(...POOL_KINDS);
   const advertisements = {
-    l2: ofKind("L2Advertisement").map((object) => readAdvertisement(report, object)),
-    bgp: ofKind("BGPAdvertisement").map((object) => ({
-      appliesTo: readPoolMatcher(report, object),
-      spec: specReader(report, object),
-    })),
+    l2: specsOf("L2Advertisement").map(readAdvertisement),
+    bgp: specsOf("BGPAdvertisement").map((spec) => ({ appliesTo: readPoolMatcher(spec), spec })),
     aliases: readCommunityAliases(ofKind("Community")),
   };
-  noteMissingPools(report, ofKind("L2Advertisement", "BGPAdvertisement"), pools);
+  noteMissingPools(specsOf("L2Advertisement", "BGPAdvertisement"), pools);
   noteFrrConfigurations(report, found.objects);
   noteLoadBalancerClass(report, [
-    ...ofKind("MetalLB").map(({ raw }) => fields(raw["spec"])["loadBalancerClass"]),
+    ...specsOf("MetalLB").map((spec) => spec.value("loadBalancerClass")),
     ...found.settings.map(({ raw }) => raw["loadBalancerClass"]),
     ...found.speakers
       .flatMap(({ raw }) => readStrings(findSpeakerContainer(raw, metallbMatchers)?.["args"]))
       .map((argument) => /^--lb-class=(.*)/.exec(argument)?.[1]),
   ]);
-  const drafts = readValidItems(report, pools, (object) => readPool(report, object, advertisements));
-  const configMaps = found.settings.filter(({ raw }) => "address-pools" in raw);
-  if (pools.length === 0) return configMaps.flatMap((object) => readSettings(report, object));
+  const drafts = readValidItems(report, pools, (object) => readPool(object, advertisements));
+  const configMaps = findConfigMaps(found).map((object) => settingsReader(report, object));
+  if (pools.length === 0) return configMaps.flatMap(readSettings);
   const ignoredNote = "address-pools was not imported: MetalLB ignores it when IPAddressPools exist";
-  for (const { at } of configMaps) addNote(report, at.object || at.file, ignoredNote);
-  // Priorities are shifted so that none is below 1, the minimum for an IPPool.
+  for (const configMap of configMaps) configMap.note(ignoredNote);
   return shiftPrioritiesAboveZero(drafts);
 }
 
 export function readMetallbPeers(report: Report, found: FoundConfig): readonly PeerDraft[] {
   const objects = keepMetallbNamespace(report, found.objects);
-  const configMaps = objects.some(isPool) ? [] : found.settings.filter(({ raw }) => "address-pools" in raw);
+  const configMaps = objects.some(isPool) ? [] : findConfigMaps(found);
   return readPeers(report, objects, configMaps);
+}
+
+function findConfigMaps({ settings }: FoundConfig): readonly FoundObject[] {
+  return settings.filter(({ raw }) => "address-pools" in raw);
 }
 
 function isPool({ raw }: FoundObject): boolean {
@@ -174,147 +157,118 @@ function keepMetallbNamespace(report: Report, all: readonly FoundObject[]): read
   const others = objects.filter(
     (object) => poolNamespaces.length > 0 && !["", metallbNamespace].includes(namespaceOf(object)),
   );
-  for (const { raw, at } of others) {
-    const namespace = namespaceOf({ raw, at });
-    const ranges = readStrings(fields(raw["spec"])["addresses"]).join(", ");
+  for (const object of others.map((other) => objectReader(report, other))) {
+    const namespace = namespaceOf(object);
+    const ranges = object.child("spec").strings("addresses").join(", ");
     const remedy = "MetalLB reads only one namespace. Make sure that you import only the namespace it uses";
     const omittedNote = `Not imported${ranges && ` (${ranges})`}: it is in namespace "${namespace}", but the other objects are in "${metallbNamespace}". ${remedy}`;
-    if (metallbNamespace !== undefined) addNote(report, at.object, omittedNote);
-    else
-      addProblem(
-        report,
-        childLocation(at, "metadata.namespace"),
-        namespace,
-        `pools were found in several namespaces. ${remedy}`,
-      );
+    if (metallbNamespace !== undefined) object.note(omittedNote);
+    else object.child("metadata").reject("namespace", `pools were found in several namespaces. ${remedy}`);
   }
   return objects.filter((object) => !others.includes(object));
 }
 
-function readPool(report: Report, found: FoundObject, advertisements: Advertisements): PoolDraft {
-  const { raw, at } = found;
-  const spec = fields(raw["spec"]);
-  const location = childLocation(at, "spec");
-  const name = readName(report, childLocation(at, "metadata"), raw["metadata"]);
-  noteUnknownFields(report, at.object, location, spec, POOL_FIELDS);
-  const labels = readStringMap(fields(raw["metadata"])["labels"]);
-  const status = fields(raw["status"]);
-  const isLegacy = raw["kind"] === "AddressPool";
-  const matching = advertisements.bgp.filter(({ appliesTo }) => appliesTo(name, labels)).map(({ spec }) => spec);
+function readPool(object: FieldReader, { l2, bgp: bgpAdvertisements, aliases }: Advertisements): PoolDraft {
+  const { name, pool } = readPoolSpec(object, POOL_FIELDS);
+  const labels = object.child("metadata").stringMap("labels");
+  const status = object.child("status").raw;
+  const isLegacy = object.value("kind") === "AddressPool";
+  const matching = bgpAdvertisements.filter(({ appliesTo }) => appliesTo(name, labels)).map(({ spec }) => spec);
   const bgp = isLegacy
-    ? readLegacyBgpRules(name, specReader(report, found), advertisements.aliases)
+    ? readLegacyBgpRules(pool, object.child("spec"), aliases)
     : matching.length === 0
       ? undefined
-      : readBgpRules(name, matching, advertisements.aliases);
+      : readBgpRules(pool, matching, aliases);
   return {
-    at,
+    at: object.at,
     name,
-    ranges: readRanges(report, `IPPool ${name}`, childLocation(location, "addresses"), spec["addresses"]),
-    autoAssign: readBoolean(report, location, spec, "autoAssign") ?? true,
-    avoidBuggyIPs: readBoolean(report, location, spec, "avoidBuggyIPs"),
-    ...readServiceAllocation(report, found, name),
-    l2: isLegacy ? undefined : readL2Rules(report, name, labels, advertisements.l2, bgp !== undefined),
+    ranges: readRanges(pool, "addresses"),
+    autoAssign: pool.boolean("autoAssign") ?? true,
+    avoidBuggyIPs: pool.boolean("avoidBuggyIPs"),
+    ...readServiceAllocation(pool, object.child("spec").child("serviceAllocation")),
+    l2: isLegacy ? undefined : readL2Rules(pool, name, labels, l2, bgp !== undefined),
     bgp,
     assignedCount: (asInteger(status["assignedIPv4"]) ?? 0) + (asInteger(status["assignedIPv6"]) ?? 0),
   };
 }
 
 /** An AddressPool, or a pool in the ConfigMap, has one protocol and contains its advertisements. */
-function readLegacyBgpRules(name: string, pool: FieldReader, aliases: CommunityAliases): BgpRules | undefined {
-  return pool.text("protocol") === "bgp" ? readBgpRules(name, pool.items("bgpAdvertisements"), aliases) : undefined;
+function readLegacyBgpRules(pool: FieldReader, spec: FieldReader, aliases: CommunityAliases): BgpRules | undefined {
+  return spec.text("protocol") === "bgp" ? readBgpRules(pool, spec.items("bgpAdvertisements"), aliases) : undefined;
 }
 
 function readL2Rules(
-  report: Report,
+  pool: FieldReader,
   name: string,
   labels: Readonly<Record<string, string>>,
   advertisements: readonly L2Advertisement[],
   usesBgp: boolean,
 ): L2Rules | undefined {
-  const noteSubject = `IPPool ${name}`;
   const matching = advertisements.filter(({ appliesTo }) => appliesTo(name, labels));
-  if (matching.length > 0) return mergeAdvertisements(report, noteSubject, "MetalLB", matching);
+  if (matching.length > 0) return mergeAdvertisements(pool, "MetalLB", matching);
   if (advertisements.length > 0 && !usesBgp) {
     const text =
       "No advertisement selects this pool, so MetalLB does not announce its addresses. Berth will announce them. If another program such as Calico does that, set spec.bgp.peers to []";
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
   if (advertisements.length === 0 && !usesBgp) {
     const text =
       "No L2Advertisement found in the input. If you have any that select nodes or interfaces, import them together with the pools";
-    addNote(report, "", text);
+    addNote(pool.report, "", text);
   }
   return undefined;
 }
 
 /** Reads `serviceAllocation`. MetalLB accepts a match on any of several selectors, but an IPPool has only one. */
-function readServiceAllocation(report: Report, { raw, at }: FoundObject, name: string): Partial<PoolDraft> {
-  const allocation = fields(fields(raw["spec"])["serviceAllocation"]);
-  const location = childLocation(at, "spec.serviceAllocation");
-  noteUnknownFields(report, at.object, location, allocation, [
-    "priority",
-    "namespaces",
-    "namespaceSelectors",
-    "serviceSelectors",
-  ]);
+function readServiceAllocation(pool: FieldReader, allocation: FieldReader): Partial<PoolDraft> {
+  allocation.noteUnknown(ALLOCATION_FIELDS);
   const readMergedSelector = (field: string) => {
-    const [first, ...others] = mergeSelectors(readSelectors(report, childLocation(location, field), allocation[field]));
+    const [first, ...others] = mergeSelectors(readSelectors(allocation.items(field)));
     if (others.length > 0 && first !== undefined) {
       const omitted = others.map(formatSelector).join("; or ");
       const text = `This pool is restricted to ${formatSelector(first)}, because its ${field} cannot be merged into one selector. Not imported: ${omitted}. Add a common label to all the selected objects and select that label`;
-      addNote(report, `IPPool ${name}`, text);
+      pool.note(text);
     }
     return first;
   };
   return {
     // In MetalLB, priority 0 means no priority.
-    priority: readInteger(report, location, allocation, "priority") || undefined,
-    namespaces: readStrings(allocation["namespaces"]),
+    priority: allocation.integer("priority") || undefined,
+    namespaces: allocation.strings("namespaces"),
     namespaceSelector: readMergedSelector("namespaceSelectors"),
     serviceSelector: readMergedSelector("serviceSelectors"),
   };
 }
 
 /** Reads the ConfigMap format of MetalLB 0.12 and earlier, which also appears as `configInline` in Helm values. */
-function readSettings(report: Report, { raw, at }: FoundObject): readonly PoolDraft[] {
-  noteUnknownFields(report, at.object || at.file, at, raw, CONFIG_MAP_FIELDS);
-  const aliases = new Map(Object.entries(readStringMap(raw["bgp-communities"])));
-  const list = childLocation(at, "address-pools");
-  const items = readList(raw["address-pools"]).map((item, index) => ({ item, at: childLocation(list, index) }));
-  return readValidItems(report, items, ({ item, at: location }) => readConfigMapPool(report, item, location, aliases));
+function readSettings(settings: FieldReader): readonly PoolDraft[] {
+  settings.noteUnknown(CONFIG_MAP_FIELDS);
+  const aliases = new Map(Object.entries(settings.stringMap("bgp-communities")));
+  return readValidItems(settings.report, settings.items("address-pools"), (item) => readConfigMapPool(item, aliases));
 }
 
-function readConfigMapPool(
-  report: Report,
-  item: Json,
-  itemAt: FoundObject["at"],
-  aliases: CommunityAliases,
-): PoolDraft {
-  const raw = fields(item);
-  const name = readName(report, itemAt, raw);
+function readConfigMapPool(item: FieldReader, aliases: CommunityAliases): PoolDraft {
+  const name = item.requiredName("pool");
   // An item's index does not tell the user which pool an error is about.
-  const at = { ...itemAt, object: [itemAt.object, name && `pool ${name}`].filter(Boolean).join(", ") };
-  noteUnknownFields(report, `IPPool ${name}`, at, raw, CONFIG_MAP_POOL_FIELDS);
+  const at = { ...item.at, object: [item.at.object, name && `pool ${name}`].filter(Boolean).join(", ") };
+  const pool = new FieldReader(item.report, `IPPool ${name}`, at, item.raw, spellForConfigMap);
+  pool.noteUnknown(CONFIG_MAP_POOL_FIELDS);
   return {
     at,
     name,
-    ranges: readRanges(report, `IPPool ${name}`, childLocation(at, "addresses"), raw["addresses"]),
-    autoAssign: readBoolean(report, at, raw, "auto-assign") ?? true,
-    avoidBuggyIPs: readBoolean(report, at, raw, "avoid-buggy-ips"),
-    bgp: readLegacyBgpRules(name, new FieldReader(report, `IPPool ${name}`, at, raw, spellForConfigMap), aliases),
+    ranges: readRanges(pool, "addresses"),
+    autoAssign: pool.boolean("autoAssign") ?? true,
+    avoidBuggyIPs: pool.boolean("avoidBuggyIPs"),
+    bgp: readLegacyBgpRules(pool, pool, aliases),
   };
 }
 
-function noteMissingPools(report: Report, advertisements: readonly FoundObject[], pools: readonly FoundObject[]): void {
-  const known = pools.map(({ raw }) => readString(fields(raw["metadata"])["name"]));
-  for (const { raw, at } of advertisements) {
-    const missing = readStrings(fields(raw["spec"])["ipAddressPools"]).filter((name) => !known.includes(name));
+function noteMissingPools(advertisements: readonly FieldReader[], pools: readonly FieldReader[]): void {
+  const known = pools.map((pool) => readString(pool.child("metadata").value("name")));
+  for (const spec of advertisements) {
+    const missing = spec.strings("ipAddressPools").filter((name) => !known.includes(name));
     if (missing.length > 0)
-      addNote(
-        report,
-        at.object,
-        `References pool ${missing.join(", ")}, which is not in the input. If it exists, import it too`,
-      );
+      spec.note(`References pool ${missing.join(", ")}, which is not in the input. If it exists, import it too`);
   }
 }
 

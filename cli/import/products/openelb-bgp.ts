@@ -1,11 +1,10 @@
 /** Reads OpenELB's BgpPeers. The nodes' AS numbers come from its BgpConf. */
-import { fields } from "../../../lib/model/decode.ts";
+
 import type { LabelSelector } from "../../../lib/model/selector.ts";
-import { FieldReader } from "../bgp/field-reader.ts";
 import { PEER_SKIPPED, type PeerDraft, ROUTER_ID_NOTE, readAsn, readRouter, VRF_NOTE } from "../bgp/peer-fields.ts";
-import { readName, readStringMap } from "../input/fields.ts";
-import type { FoundConfig, FoundObject } from "../input/find.ts";
-import { addNote, childLocation, type Report } from "../input/report.ts";
+import { type FieldReader, readersOfKind } from "../input/field-reader.ts";
+import type { FoundConfig } from "../input/find.ts";
+import { addNote, type Report } from "../input/report.ts";
 import { readValidItems } from "../pools/pools.ts";
 import { areDisjoint, coversSelector, fromExpressions, intersectSelectors, readSelector } from "../pools/selectors.ts";
 
@@ -24,11 +23,11 @@ const CONF_FIELDS = [
 ];
 
 export function readOpenelbPeers(report: Report, { objects }: FoundConfig): readonly PeerDraft[] {
-  const ofKind = (kind: string) => objects.filter(({ raw }) => raw["kind"] === kind);
+  const ofKind = (kind: string) => readersOfKind(report, objects, kind);
   // OpenELB ignores a BgpConf with any other name.
-  const bgpConf = ofKind("BgpConf").find(({ raw }) => fields(raw["metadata"])["name"] === "default");
-  const groups = bgpConf === undefined ? [] : readNodeGroups(report, bgpConf);
-  const peers = readValidItems(report, ofKind("BgpPeer"), (object) => readPeer(report, object, groups));
+  const bgpConf = ofKind("BgpConf").find((object) => object.child("metadata").value("name") === "default");
+  const groups = bgpConf === undefined ? [] : readNodeGroups(bgpConf.child("spec"));
+  const peers = readValidItems(report, ofKind("BgpPeer"), (object) => readPeer(object, groups));
   const text =
     "OpenELB can announce other nodes as next hops, but in Berth each node announces only itself. Make every node that should receive traffic a neighbor on the router, and check that a BGPPeer selects it";
   if (peers.length > 0) addNote(report, "", text);
@@ -36,14 +35,13 @@ export function readOpenelbPeers(report: Report, { objects }: FoundConfig): read
 }
 
 /** Returns the nodes' AS numbers: one for each rack in `asPerRack`, and `as` for all other nodes. */
-function readNodeGroups(report: Report, { raw, at }: FoundObject): NodeGroups {
-  const spec = new FieldReader(report, at.object, childLocation(at, "spec"), raw["spec"]);
+function readNodeGroups(spec: FieldReader): NodeGroups {
   spec.noteIfSet("routerId", ROUTER_ID_NOTE);
   spec.noteIfSet(
     "policy",
     "was not imported, so Berth announces every address of a BGP pool unchanged. Recreate its filters and attributes in the IPPools' spec.bgp.routes",
   );
-  const racks = Object.keys(fields(spec.value("asPerRack"))).flatMap((rack) => {
+  const racks = Object.keys(spec.child("asPerRack").raw).flatMap((rack) => {
     const localASN = readAsn(spec.child("asPerRack"), rack);
     return localASN === undefined ? [] : { rack, localASN };
   });
@@ -57,12 +55,13 @@ function readNodeGroups(report: Report, { raw, at }: FoundObject): NodeGroups {
   ];
 }
 
-function readPeer(report: Report, { raw, at }: FoundObject, groups: NodeGroups): PeerDraft | undefined {
-  const name = readName(report, childLocation(at, "metadata"), raw["metadata"], "peer");
-  const spec = new FieldReader(report, `BGPPeer ${name}`, childLocation(at, "spec"), raw["spec"]);
+function readPeer(peer: FieldReader, groups: NodeGroups): PeerDraft | undefined {
+  const metadata = peer.child("metadata");
+  const name = metadata.requiredName("peer");
+  const spec = peer.child("spec").about(`BGPPeer ${name}`);
   const conf = spec.child("conf");
-  const skip = (reason: string): undefined => void addNote(report, spec.subject, `Not imported, because ${reason}`);
-  if (CNI_LABEL in readStringMap(fields(raw["metadata"])["labels"]))
+  const skip = (reason: string): undefined => void spec.note(`Not imported, because ${reason}`);
+  if (CNI_LABEL in metadata.stringMap("labels"))
     return skip(
       `the label ${CNI_LABEL} leaves it to the CNI plugin. If that announces the pools, set their spec.bgp.peers to []`,
     );
@@ -71,15 +70,15 @@ function readPeer(report: Report, { raw, at }: FoundObject, groups: NodeGroups):
     return undefined;
   const asn = readAsn(conf, "peerAs");
   if (asn === undefined) return skip("spec.conf.peerAs is not set. Set it to the router's AS number, and import again");
-  const selector = readSelector(report, spec.location("nodeSelector"), spec.value("nodeSelector") ?? {});
+  const selector = readSelector(spec.child("nodeSelector"));
   if (selector === undefined) return undefined;
   const localASN = readAsn(conf, "localAs");
   const nodeGroups = restrictGroups(localASN === undefined ? groups : [{ localASN }], selector);
   if (nodeGroups.length === 0) return skip("its nodes have no AS number. Add the BgpConf named default to the input");
   const router = readRouter(conf, "neighborAddress", "neighborInterface");
   if (router === undefined) return undefined;
-  spec.noteUnknown(PEER_FIELDS);
-  conf.noteUnknown(CONF_FIELDS);
+  spec.withoutEmptyKeys().noteUnknown(PEER_FIELDS);
+  conf.withoutEmptyKeys().noteUnknown(CONF_FIELDS);
   const [transport, restart] = [spec.child("transport"), spec.child("gracefulRestart")];
   transport.noteIfSet(
     "passiveMode",
@@ -93,14 +92,14 @@ function readPeer(report: Report, { raw, at }: FoundObject, groups: NodeGroups):
     template: "{{.spec.conf.authPassword}}",
   };
   return {
-    at,
+    at: peer.at,
     name,
     asn,
     nodeGroups,
     router,
-    port: transport.integer("remotePort", 1, 65_535),
-    holdSeconds: spec.child("timers").child("config").integer("holdTime", 3, 65_535),
-    restartSeconds: restart.isTrue("enabled") ? restart.integer("restartTime", 1, 4095) : undefined,
+    port: transport.integerInRange("remotePort", 1, 65_535),
+    holdSeconds: spec.child("timers").child("config").integerInRange("holdTime", 3, 65_535),
+    restartSeconds: restart.isTrue("enabled") ? restart.integerInRange("restartTime", 1, 4095) : undefined,
     password: conf.text("authPassword") === "" ? undefined : { identity: `${conf.value("authPassword")}`, object },
   };
 }

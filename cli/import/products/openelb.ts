@@ -1,30 +1,17 @@
-/**
- * Imports from OpenELB (formerly Porter). Each Eip object is a pool with one range, and becomes a `PoolDraft`: the same
- * pool in the fields of Berth's IPPool. `at` is a location in the input, and `at.object` is the kind and name of the
- * object there.
- */
-import { asText, fields, type JsonObject } from "../../../lib/model/decode.ts";
+/** Imports from OpenELB (formerly Porter). Each Eip object is a pool with one range. */
+
+import { asText, fields } from "../../../lib/model/decode.ts";
 import type { L2Rules, LabelSelector } from "../../../lib/model/selector.ts";
-import {
-  noteUnknownFields,
-  readBoolean,
-  readInteger,
-  readName,
-  readString,
-  readStringMap,
-  readStrings,
-} from "../input/fields.ts";
-import type { FoundConfig, FoundObject, ProductMatchers } from "../input/find.ts";
-import { addNote, addProblem, childLocation, type Report } from "../input/report.ts";
+import { type FieldReader, readersOfKind } from "../input/field-reader.ts";
+import { readStringMap } from "../input/fields.ts";
+import type { FoundConfig, ProductMatchers } from "../input/find.ts";
+import { addNote, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
-import { type PoolDraft, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
+import { type PoolDraft, readPoolSpec, readValidItems, shiftPrioritiesAboveZero } from "../pools/pools.ts";
 import type { ServiceRules } from "../services/migration.ts";
 import type { RecordedUse } from "../services/recorded-use.ts";
 
-/**
- * How to recognise OpenELB's configuration in the input. It has only objects, and no settings in ConfigMaps or Helm
- * values. Strings that match `textPattern` are parsed as embedded YAML.
- */
+/** OpenELB has only objects, and no settings in ConfigMaps or Helm values. */
 export const openelbMatchers: ProductMatchers = {
   isProductObject: (apiVersion, kind) =>
     apiVersion.startsWith("network.kubesphere.io/") && ["Eip", "BgpConf", "BgpPeer"].includes(kind),
@@ -46,7 +33,6 @@ const FIELDS = [
   "namespaceSelector",
 ];
 
-/** Which Services OpenELB manages, and how they request an address or a pool from it. */
 export const openelbServiceRules: ServiceRules = {
   product: "OpenELB",
   isManaged: ({ meta }) => OPT_IN_ANNOTATION in meta.annotations,
@@ -54,7 +40,6 @@ export const openelbServiceRules: ServiceRules = {
     ips: readAnnotation(meta.annotations, "eip", "v1alpha1"),
     pool: readAnnotation(meta.annotations, "eip", "v1alpha2"),
   }),
-  /** `all` matches OpenELB's annotations. Those that do not also match `known` are reported as unsupported. */
   annotations: { all: ANNOTATION_DOMAIN, known: /^(eip|protocol|layer2)\./ },
 };
 
@@ -69,12 +54,11 @@ function readAnnotation(
 }
 
 export function readOpenelbPools(report: Report, { objects }: FoundConfig): readonly PoolDraft[] {
-  const eips = objects.filter(({ raw }) => raw["kind"] === "Eip");
   if (objects.length > 0) {
     const text = `OpenELB handles only Services with the ${OPT_IN_ANNOTATION} annotation. Berth handles every LoadBalancer Service without a class. To limit Berth to class berth.dev/l2, set BERTH_CLASS_LESS=false`;
     addNote(report, "", text);
   }
-  const drafts = readValidItems(report, eips, (object) => readEip(report, object));
+  const drafts = readValidItems(report, readersOfKind(report, objects, "Eip"), readEip);
   const ranked = drafts.filter(({ priority }) => priority !== undefined);
   // Priorities that are all equal have no effect, so they are dropped.
   const isOrdered = new Set(ranked.map(({ priority }) => priority)).size > 1;
@@ -93,74 +77,49 @@ export function readOpenelbUse({ objects }: FoundConfig): readonly RecordedUse[]
 }
 
 /** Only the default Eip and Eips for specific namespaces assign addresses automatically. */
-function readEip(report: Report, { raw, at }: FoundObject): PoolDraft {
-  const spec = fields(raw["spec"]);
-  const location = childLocation(at, "spec");
-  const name = readName(report, childLocation(at, "metadata"), raw["metadata"]);
-  const noteSubject = `IPPool ${name}`;
-  noteUnknownFields(report, at.object, location, spec, FIELDS);
-  const isDefault = Object.entries(readStringMap(fields(raw["metadata"])["annotations"])).some(
+function readEip(object: FieldReader): PoolDraft {
+  const { name, pool } = readPoolSpec(object, FIELDS);
+  const isDefault = Object.entries(object.child("metadata").stringMap("annotations")).some(
     ([annotation, value]) => annotation.endsWith(".kubesphere.io/is-default-eip") && value === "true",
   );
-  const namespaceScope = {
-    namespaces: readStrings(spec["namespaces"]),
-    namespaceSelector: readNamespaceSelector(spec),
-  };
+  const namespaceScope = { namespaces: pool.strings("namespaces"), namespaceSelector: readNamespaceSelector(pool) };
   const isNamespaceScoped = namespaceScope.namespaces.length > 0 || namespaceScope.namespaceSelector !== undefined;
-  const isDisabled = readBoolean(report, location, spec, "disable") === true;
+  const isDisabled = pool.isTrue("disable");
   if (isDisabled)
-    addNote(
-      report,
-      noteSubject,
+    pool.note(
       "The Eip is disabled in OpenELB. Berth will not assign its addresses automatically, but Services can still request the pool by name",
     );
   if (isDefault && isNamespaceScoped)
-    addNote(
-      report,
-      noteSubject,
-      "The default Eip applies to all namespaces, so its namespace restrictions were not imported",
-    );
+    pool.note("The default Eip applies to all namespaces, so its namespace restrictions were not imported");
   if (!isDefault && isNamespaceScoped) {
     const text =
       "Services in other namespaces cannot use this pool, even if they request it by name. When it is full, Services in its namespaces get addresses from other pools";
-    addNote(report, noteSubject, text);
+    pool.note(text);
   }
-  const priority = readInteger(report, location, spec, "priority") ?? 0;
-  const protocol = readString(spec["protocol"]) || "bgp";
+  const priority = pool.integer("priority") ?? 0;
+  const protocol = pool.text("protocol") || "bgp";
   return {
-    at,
+    at: object.at,
     name,
-    ranges: readRanges(report, noteSubject, childLocation(location, "address"), spec["address"]),
+    ranges: readRanges(pool, "address"),
     autoAssign: !isDisabled && (isDefault || isNamespaceScoped),
     ...(isDefault || !isNamespaceScoped ? {} : { ...namespaceScope, priority }),
-    ...(protocol === "bgp"
-      ? { bgp: { peers: undefined } }
-      : { l2: readInterface(report, noteSubject, protocol, spec, { raw, at }) }),
+    ...(protocol === "bgp" ? { bgp: { peers: undefined } } : { l2: readInterface(pool, protocol) }),
   };
 }
 
-function readNamespaceSelector(spec: JsonObject): LabelSelector | undefined {
-  const matchLabels = readStringMap(spec["namespaceSelector"]);
+function readNamespaceSelector(pool: FieldReader): LabelSelector | undefined {
+  const matchLabels = pool.stringMap("namespaceSelector");
   return Object.keys(matchLabels).length === 0 ? undefined : { matchLabels, matchExpressions: [] };
 }
 
-function readInterface(
-  report: Report,
-  noteSubject: string,
-  protocol: string,
-  spec: JsonObject,
-  { at }: FoundObject,
-): L2Rules | undefined {
-  if (protocol !== "layer2" && protocol !== "vip") {
-    addProblem(report, childLocation(at, "spec.protocol"), protocol, "must be one of: layer2, vip, bgp");
-  }
-  if (protocol === "vip")
-    addNote(report, noteSubject, "Berth announces this pool like any other, so keepalived is not needed");
-  const name = asText(spec["interface"])?.trim() ?? "";
+function readInterface(pool: FieldReader, protocol: string): L2Rules | undefined {
+  if (protocol !== "layer2" && protocol !== "vip") pool.reject("protocol", "must be one of: layer2, vip, bgp");
+  if (protocol === "vip") pool.note("Berth announces this pool like any other, so keepalived is not needed");
+  const name = asText(pool.value("interface"))?.trim() ?? "";
   if (name === "") return undefined;
-  // `preferred` lists the nodes to prefer for announcing the pool's addresses. An Eip names none.
   if (!name.startsWith("can_reach:")) return { interfaces: [name], nodeSelector: undefined, preferred: [] };
   const text = `${name} was not imported. Berth announces each address on the interface whose subnet contains it. To use another interface, set spec.l2.interfaces`;
-  addNote(report, noteSubject, text);
+  pool.note(text);
   return undefined;
 }
