@@ -6,13 +6,11 @@ import type { AddressRow } from "../../controller/view/status.ts";
 import { selectsPeer, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { nullBlockWarning } from "../../lib/model/decode.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { ALLOCATE_ONLY, BGP_PEERS_UNREAD } from "../explain/bgp.ts";
 import { ignoredAttributeProblems, missingPeerProblems, unusedRouteProblems } from "../explain/bgp-routes.ts";
+import { formatList } from "../output/text.ts";
 import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
-
-const MAX_NAMES_PER_MESSAGE = 8;
 
 export function checkBgpPools(snapshot: Snapshot, addresses: readonly AddressRow[]): readonly Finding[] {
   const sessions = listSessions(listBgpReports(snapshot));
@@ -54,7 +52,7 @@ export function checkBgpPeers(snapshot: Snapshot): readonly Finding[] {
     const unreported = selected
       .map((node) => node.meta.name)
       .filter((name) => !sessions.some(({ node }) => node === name));
-    const noReport = `${subject}: no session is reported for ${joinWithLimit(unreported, MAX_NAMES_PER_MESSAGE)}. Check that the speaker there is running and up to date`;
+    const noReport = `${subject}: no session is reported for ${formatList(unreported)}. Check that the speaker there is running and up to date`;
     const isUsed = snapshot.pools.some(({ bgp }) => bgp !== undefined && selectsPeer(bgp, meta.name));
     const unused = `${subject}: no IPPool uses it. Add bgp: {} to an IPPool's spec, or list the BGPPeer in spec.bgp.peers`;
     const nullBfd = bfd === undefined ? nullBlockWarning(meta, "bfd", "BFD") : undefined;

@@ -17,12 +17,12 @@ import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
 import { USE_BGP_INSTEAD } from "../explain/holder.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { currentWarnings } from "../explain/service.ts";
+import { formatList } from "../output/text.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
 import { checkClocks } from "./clocks.ts";
 import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
@@ -49,7 +49,6 @@ export interface ClusterEnvironment {
 }
 
 const MIN_KUBERNETES_MINOR = 31;
-const MAX_NAMES_PER_MESSAGE = 8;
 
 /**
  * Other load balancers that announce addresses or write them to Services, and how to disable each. The pattern is
@@ -176,10 +175,7 @@ function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly F
 function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironment): readonly Finding[] {
   const overwritten = snapshot.services.filter((service) => isStatusOverwritten(snapshot, service));
   return [...Map.groupBy(overwritten, (service) => service.ingressWriter)].map(([writer, services]) => {
-    const names = joinWithLimit(
-      services.map(({ meta }) => serviceKey(meta)),
-      MAX_NAMES_PER_MESSAGE,
-    );
+    const names = formatList(services.map(({ meta }) => serviceKey(meta)));
     const preInstallMessage = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
     return {
       isGood: false,
@@ -201,10 +197,7 @@ function checkReturnRoutes(snapshot: Snapshot): readonly Finding[] {
     [pool, address.includes(":"), holder?.node, holder?.interface].join(),
   );
   return [...groups.values()].flatMap((vips) => {
-    const subject = `Return route for ${joinWithLimit(
-      vips.map(({ address }) => address),
-      MAX_NAMES_PER_MESSAGE,
-    )}`;
+    const subject = `Return route for ${formatList(vips.map(({ address }) => address))}`;
     const [link] = vips.values().flatMap((vip) => returnRouteLinks(snapshot, vip));
     if (link === undefined || link.state === "ok") return [];
     const message = `${subject}: ${link.lines.join("; ")}`;
@@ -239,7 +232,7 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
       ),
     );
     const isGood = withoutInterface.length === 0;
-    const remedy = `no node has an interface for ${joinWithLimit(withoutInterface.map(formatRange), MAX_NAMES_PER_MESSAGE)}. Use a range in the nodes' subnet, or set spec.l2.interfaces${bgpHint}`;
+    const remedy = `no node has an interface for ${formatList(withoutInterface.map(formatRange))}. Use a range in the nodes' subnet, or set spec.l2.interfaces${bgpHint}`;
     if (!isGood)
       return failure(
         `IPPool ${name}: ${remedy}`,

@@ -1,11 +1,11 @@
 /** The check of `kubectl berth doctor` for clock skew. */
-import { joinWithLimit } from "../../lib/model/text.ts";
+
 import type { Snapshot } from "../cluster/snapshot.ts";
+import { formatList } from "../output/text.ts";
 import { type Finding, warning } from "./finding.ts";
 
 /** A renewal time that is a few seconds off looks like a recent renewal, so a smaller skew cannot be measured. */
 const MIN_SKEW_MS = 10_000;
-const MAX_CLOCKS_PER_MESSAGE = 8;
 
 /** Compares each clock with the nodes' median. This machine breaks a tie, and has a vote if there are few nodes. */
 export function checkClocks({ clockOffsetsMs = new Map() }: Snapshot): readonly Finding[] {
@@ -24,7 +24,7 @@ export function checkClocks({ clockOffsetsMs = new Map() }: Snapshot): readonly 
   if (skews.length === 0) return [];
   return [
     warning(
-      `Clock skew: ${joinWithLimit(skews, MAX_CLOCKS_PER_MESSAGE)}. Failover is not affected, but ages and timestamps are wrong. Check NTP there: timedatectl status`,
+      `Clock skew: ${formatList(skews)}. Failover is not affected, but ages and timestamps are wrong. Check NTP there: timedatectl status`,
     ),
   ];
 }

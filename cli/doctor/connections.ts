@@ -6,6 +6,7 @@
  * A completed handshake does not show who replied. A control connection to an unused port would not either, because many
  * transparent proxies intercept only ports 80 and 443.
  */
+
 import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
@@ -13,7 +14,6 @@ import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Link } from "../explain/chain.ts";
@@ -28,12 +28,12 @@ import {
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { announcementLinks } from "../explain/service.ts";
 import { formatPorts, trafficLinks } from "../explain/traffic.ts";
+import { formatList } from "../output/text.ts";
 import { type AffectedAddress, type Finding, failure, skipped, warning } from "./finding.ts";
 import { listRunningSpeakers } from "./speakers.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
 export const MAX_SERVICES_TESTED = 5;
-const MAX_NAMES_PER_MESSAGE = 8;
 
 const UNANNOUNCED_NOTE =
   "no node is known to announce the address. A transparent proxy, another host or this machine's own kube-proxy may have accepted it, so test from another client";
@@ -89,10 +89,7 @@ export function chooseTargets({ services }: Snapshot): {
   });
   const targets = candidates.slice(0, MAX_SERVICES_TESTED);
   const omit = (what: string, omitted: readonly ServiceDetails[], reason: string): readonly Finding[] => {
-    const names = joinWithLimit(
-      omitted.map(({ meta }) => serviceKey(meta)),
-      MAX_NAMES_PER_MESSAGE,
-    );
+    const names = formatList(omitted.map(({ meta }) => serviceKey(meta)));
     return omitted.length === 0 ? [] : [skipped(`Did not connect to ${what}${names}: ${reason}`)];
   };
   const withTcp = candidates.map(({ service }) => service);
@@ -224,7 +221,7 @@ function causeInSpec(
   { service, port, attempt, viaHolder }: TestedTarget,
 ): string | undefined {
   if (attempt.outcome === "timed-out" && isExcludedSource(service, attempt.source)) {
-    const ranges = joinWithLimit(service.sourceRanges, MAX_NAMES_PER_MESSAGE);
+    const ranges = formatList(service.sourceRanges);
     return `spec.loadBalancerSourceRanges allows only ${ranges}, and this machine is ${attempt.source}. If it should have access, add its network`;
   }
   if (attempt.outcome !== "refused" || viaHolder?.outcome === "connected") return undefined;

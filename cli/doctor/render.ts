@@ -3,7 +3,7 @@
 import { formatAffected } from "../../controller/view/problems.ts";
 import { STATE_SYMBOLS } from "../explain/render.ts";
 import { type Colourise, renderAffected } from "../output/status.ts";
-import { escapeControlCharacters } from "../output/text.ts";
+import { escapeControlCharacters, formatCount } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
 export function renderFindings(findings: readonly Finding[], colourise: Colourise): string {
@@ -27,6 +27,5 @@ function stateOf({ isGood, isSkipped, isWarning }: Finding): keyof typeof STATE_
 
 function formatCounts(findings: readonly Finding[]): string {
   const { broken = [], open = [], ok = [], skipped = [] } = Object.groupBy(findings, stateOf);
-  const count = ({ length }: readonly Finding[], noun: string) => `${length} ${noun}${length === 1 ? "" : "s"}`;
-  return `${count(broken, "problem")}, ${count(open, "warning")}, ${ok.length} passed, ${skipped.length} skipped`;
+  return `${formatCount(broken.length, "problem")}, ${formatCount(open.length, "warning")}, ${ok.length} passed, ${skipped.length} skipped`;
 }

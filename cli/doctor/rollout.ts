@@ -2,8 +2,9 @@
  * Finds out why Berth's pods do not start, which is what stalls a rolling update. The objects are unparsed JSON:
  * `fields` reads a value as an object and `items` as a list, and both return an empty one for any other value.
  */
+
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
+import { formatList } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
 /** Berth's own objects, as the API server lists them. */
@@ -17,7 +18,6 @@ export interface Workloads {
 
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 const MAX_OUTPUT_CHARACTERS = 500;
-const MAX_PODS_PER_MESSAGE = 8;
 
 /**
  * Returns one finding (a line of `doctor`'s output) per problem. A pod that is still starting and has shown no fault
@@ -74,8 +74,7 @@ function describePods(pods: readonly Json[], warnings: readonly Json[]): string[
       const node = asText(fields(fields(pod)["spec"])["nodeName"]);
       return `${parseMeta(pod)?.name}${node === undefined ? "" : ` on node ${node}`}`;
     });
-    const subject =
-      names.length === 1 ? `Pod ${names[0]} is` : `Pods ${joinWithLimit(names, MAX_PODS_PER_MESSAGE)} are`;
+    const subject = names.length === 1 ? `Pod ${names[0]} is` : `Pods ${formatList(names)} are`;
     return `${subject} not ready: ${cause}`;
   });
 }

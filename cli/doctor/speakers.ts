@@ -5,13 +5,10 @@ import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { readProxyState, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
-import { MAX_NODES_LISTED } from "../output/text.ts";
+import { formatList, MAX_NODES_LISTED } from "../output/text.ts";
 import { type Finding, skipped, warning } from "./finding.ts";
-
-const MAX_NAMES_PER_MESSAGE = 8;
 
 /**
  * Reports the node problems that each speaker publishes. Nodes with the same problem share a line, and in a
@@ -29,10 +26,7 @@ export function checkSpeakers(snapshot: Snapshot): readonly Finding[] {
   );
   return [...groups.values()].map((group) => {
     const problems = group[0]?.problems;
-    const names = joinWithLimit(
-      group.map(({ node }) => node),
-      MAX_NAMES_PER_MESSAGE,
-    );
+    const names = formatList(group.map(({ node }) => node));
     const [subject, unchecked, healthy] =
       group.length === 1
         ? [`Node ${names}`, "was not checked: its speaker is not reporting", "the speaker reports no problems"]
@@ -49,7 +43,7 @@ export function checkLayer2GroupSize(snapshot: Snapshot): readonly Finding[] {
   const remedy =
     pools.length === 0
       ? "No IPPool uses layer 2, so check that the controller and all speakers are running and up to date"
-      : `Select a few dozen nodes with spec.l2.nodeSelector in each layer 2 IPPool (${joinWithLimit(pools, MAX_NAMES_PER_MESSAGE)}), or use BGP`;
+      : `Select a few dozen nodes with spec.l2.nodeSelector in each layer 2 IPPool (${formatList(pools)}), or use BGP`;
   const problem = `${size} speakers take part in layer 2, but Berth is tested with at most ${LAYER2_NODES_MAX}. Their API traffic grows with the square of their number`;
   return [warning(`${problem}. ${remedy}`)];
 }
@@ -74,7 +68,7 @@ function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readon
     ...(kernelOwned.length === 0
       ? []
       : [
-          `the kernel replies to ARP or NDP for ${joinWithLimit(kernelOwned, MAX_NAMES_PER_MESSAGE)} (to find the interface, run on the node: ip -br address)`,
+          `the kernel replies to ARP or NDP for ${formatList(kernelOwned)} (to find the interface, run on the node: ip -br address)`,
         ]),
     ...readNftablesReport(lease).problems,
   ];

@@ -1,16 +1,15 @@
 /** Explains what a pool's `bgp` block selects, and which of its settings have no effect. */
+
 import type { NodeSession } from "../../controller/view/bgp.ts";
 import type { RouteAttributes } from "../../lib/model/bgp/attributes.ts";
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import { type BgpRules, namedPeers, type RouteRule, routeRules } from "../../lib/model/bgp/rules.ts";
 import { matchesSelector } from "../../lib/model/selector.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { createAddressPlanner, mergePlans } from "../../speaker/bgp/routes.ts";
 import { toNodeObjectInfo } from "../../speaker/eligibility/node.ts";
 import { endpointsByService, type Snapshot } from "../cluster/snapshot.ts";
-
-const MAX_NODES_PER_LINE = 8;
+import { formatList } from "../output/text.ts";
 
 /** Whether the pool selects both the session's BGPPeer and its node. */
 export function isSessionSelected(snapshot: Snapshot, rules: BgpRules, { node, peer }: NodeSession): boolean {
@@ -49,7 +48,7 @@ export function unusedRouteProblems(
       .filter(({ peer, isEstablished }) => isEstablished && routeRules(rules, peer).includes(rule))
       .map(({ node }) => node);
     if (connected.length === 0 || connected.some((node) => selectsNode(snapshot, rule, node))) return [];
-    const names = joinWithLimit([...new Set(connected)], MAX_NODES_PER_LINE);
+    const names = formatList([...new Set(connected)]);
     return `${field}.nodeSelector matches none of the connected nodes (${names}). Label a node, or correct the selector in the IPPool`;
   });
 }
@@ -100,7 +99,7 @@ export function describeRoutes(
   });
   return [...Map.groupBy(routes, ({ text }) => text)].map(([text, group]) => {
     const names = group.map(({ name }) => name);
-    return `route ${text} from ${joinWithLimit(names, MAX_NODES_PER_LINE)}`;
+    return `route ${text} from ${formatList(names)}`;
   });
 }
 

@@ -1,4 +1,5 @@
 /** Explains which nodes announce an address by BGP, or why none does. */
+
 import {
   bgpNodesOf,
   describeSessions,
@@ -8,16 +9,15 @@ import {
   type NodeSession,
 } from "../../controller/view/bgp.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { endpointExclusion } from "../../speaker/eligibility/endpoints.ts";
 import type { LastResortRank } from "../../speaker/eligibility/node.ts";
 import { endpointsOf, type Snapshot } from "../cluster/snapshot.ts";
+import { formatList } from "../output/text.ts";
 import { describeRoutes, isSessionSelected, missingPeerProblems, unusedRouteProblems } from "./bgp-routes.ts";
 import { type Link, skippedLink } from "./chain.ts";
 
 const LABEL = "BGP";
-const MAX_NAMES_PER_LINE = 8;
 const DRAINED_RANK: LastResortRank = 2;
 
 export const ALLOCATE_ONLY = "the IPPool has spec.bgp.peers: [], so another program must announce its addresses";
@@ -40,7 +40,7 @@ export function bgpLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {
   ];
   const announcing = connected.filter(({ node }) => nodes.includes(node));
   const lines = [
-    `${address} is announced by ${joinWithLimit(nodes, MAX_NAMES_PER_LINE) || "no node"}`,
+    `${address} is announced by ${formatList(nodes) || "no node"}`,
     ...(bgp.routes === undefined ? [] : describeRoutes(snapshot, vip, announcing)),
     ...problems,
     ...(snapshot.bgpPeers === undefined ? [`BGPPeers not checked: ${BGP_PEERS_UNREAD}`] : []),

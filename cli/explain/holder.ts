@@ -11,17 +11,15 @@ import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { endpointsOf, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
 import { formatAge } from "../output/age.ts";
+import { formatList } from "../output/text.ts";
 import { ALLOCATE_ONLY } from "./bgp.ts";
 import type { Link } from "./chain.ts";
 import type { EntryPoint, NodeAddress } from "./next-steps.ts";
-
-const MAX_NODES_PER_LINE = 8;
 
 export const KUBE_PROXY_NOT_READY =
   "kube-proxy is not ready (to check it, run on the node: curl http://127.0.0.1:10256/healthz)";
@@ -51,10 +49,10 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const excludedByReason = Map.groupBy(excluded, (exclusion) => exclusion.reason);
   const lines = [
     describeAnnouncement(vip, snapshot.wallMs, labelNode),
-    ...(standby.length === 0 ? [] : [`standby nodes: ${joinWithLimit(standby.map(labelNode), MAX_NODES_PER_LINE)}`]),
+    ...(standby.length === 0 ? [] : [`standby nodes: ${formatList(standby.map(labelNode))}`]),
     ...[...excludedByReason].map(([reason, nodes]) => {
       const names = nodes.map((exclusion) => exclusion.node);
-      return `${joinWithLimit(names, MAX_NODES_PER_LINE)} not eligible: ${exclusionText(reason)}`;
+      return `${formatList(names)} not eligible: ${exclusionText(reason)}`;
     }),
   ];
   const link = { what: vip.address, ...(holder === undefined ? {} : { since: holder.since }) };
@@ -165,9 +163,7 @@ export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: s
 /** Returns an error message if the cluster has no such node, otherwise undefined. */
 export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: string): string | undefined {
   const names = nodes.map(({ meta }) => meta.name);
-  return names.includes(node)
-    ? undefined
-    : `node "${node}" not found. Available: ${joinWithLimit(names, MAX_NODES_PER_LINE) || "<none>"}`;
+  return names.includes(node) ? undefined : `node "${node}" not found. Available: ${formatList(names) || "<none>"}`;
 }
 
 /**

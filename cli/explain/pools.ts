@@ -1,4 +1,5 @@
 /** Explains which pools could allocate an address to a Service, and why the others cannot. */
+
 import { findPoolSpace } from "../../controller/ipam/allocation/allocator.ts";
 import { describeInvalidPool } from "../../controller/ipam/assignment/problems.ts";
 import type { PlanContext } from "../../controller/ipam/context.ts";
@@ -12,9 +13,9 @@ import {
 } from "../../controller/ipam/rules/requests.ts";
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { editDistance, joinWithLimit } from "../../lib/model/text.ts";
+import { editDistance } from "../../lib/model/text.ts";
+import { formatList } from "../output/text.ts";
 
-const MAX_NAMES_PER_LINE = 8;
 const MAX_TYPO_DISTANCE = 2;
 
 /**
@@ -33,7 +34,7 @@ export function describePools(context: PlanContext, service: Service): readonly 
     ...usable.map((name) => `${name}: ${describeAvailability(context, service, name, requested)}`),
     ...unusable.map(([name, entry]) => `${name}: ${describeInvalidPool(entry)}`),
     ...missing.map((name) => `${name}: IPPool not found${suggestName(name, others)}`),
-    ...(others.length === 0 ? [] : [`not requested by ${annotation}: ${joinWithLimit(others, MAX_NAMES_PER_LINE)}`]),
+    ...(others.length === 0 ? [] : [`not requested by ${annotation}: ${formatList(others)}`]),
   ];
 }
 

@@ -21,10 +21,10 @@ import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { LB_CLASS } from "../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
+import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
 import { buildChain, type Chain, type Link, warningLink } from "./chain.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
@@ -94,7 +94,7 @@ export function serviceSpecLink(service: Service): Link {
   const annotationWarning = describeUnknownAnnotations(service);
   const lines = [`${ipFamilies.join(" and ")}, externalTrafficPolicy ${externalTrafficPolicy}`];
   if (externalIPs.length > 0)
-    lines.push(`spec.externalIPs: ${joinWithLimit(externalIPs, 8)} (Berth does not announce this field)`);
+    lines.push(`spec.externalIPs: ${formatList(externalIPs)} (Berth does not announce this field)`);
   if (annotationWarning === undefined) return { what: label, state: "ok", lines };
   return { what: label, state: "open", lines: [...lines, annotationWarning], wayOut: annotationWarning };
 }
@@ -151,7 +151,7 @@ function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readon
 /** Reports that another program, the field manager `ingressWriter`, overwrote the addresses in the Service's status. */
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
-  const change = addresses.length === 0 ? "cleared the addresses" : `set the address to ${joinWithLimit(addresses, 8)}`;
+  const change = addresses.length === 0 ? "cleared the addresses" : `set the address to ${formatList(addresses)}`;
   const line = `"${ingressWriter}" ${change}`;
   // `true` says that the status was overwritten repeatedly. Otherwise an unknown program would get no remedy.
   return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };

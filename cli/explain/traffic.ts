@@ -2,10 +2,10 @@
  * The checks of `explain` for what happens once a connection has reached a node: source ranges, the port mapping and
  * endpoints. They need only objects in the Service's own namespace.
  */
+
 import { familiesOf } from "../../controller/ipam/rules/requests.ts";
 import { type DeadEndpointsRow, describeDeadNodes } from "../../controller/view/dead-nodes.ts";
 import { type ServicePort, serviceKey } from "../../lib/model/service.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import { type FamilyEndpoints, mergeServiceSlices } from "../../speaker/eligibility/endpoints.ts";
 import {
   formatSelector,
@@ -14,10 +14,10 @@ import {
   type SliceDetails,
 } from "../cluster/service-details.ts";
 import type { Backends } from "../cluster/snapshot.ts";
+import { formatList } from "../output/text.ts";
 import { type Link, skippedLink } from "./chain.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
-const MAX_ITEMS_PER_LINE = 8;
 const CILIUM_PROXY_LINK: Link = {
   what: "Endpoints",
   state: "ok",
@@ -69,7 +69,7 @@ export function sourceRangesLink({ sourceRanges, meta }: ServiceDetails): Link {
     const wayOut = `kube-proxy ignores the annotation ${SOURCE_RANGES_ANNOTATION}, so it allows all clients. To restrict them, set spec.loadBalancerSourceRanges`;
     return { what, state: "open", lines: annotationLines, wayOut };
   }
-  const ranges = joinWithLimit(sourceRanges, MAX_ITEMS_PER_LINE);
+  const ranges = formatList(sourceRanges);
   const lines = [`spec.loadBalancerSourceRanges: ${ranges}`, ...annotationLines];
   if (sourceRanges.every((range) => range.endsWith("/0"))) return { what, state: "ok", lines };
   const wayOut = `spec.loadBalancerSourceRanges allows only ${ranges}, so other clients time out. If yours is not in that list, add its network`;
@@ -114,7 +114,7 @@ function portLink(
 
 export function formatPorts(ports: readonly ServicePort[]): string {
   const texts = ports.map(({ name, port, protocol }) => `${port}/${protocol}${name === "" ? "" : ` (${name})`}`);
-  return joinWithLimit([...new Set(texts)], MAX_ITEMS_PER_LINE) || "no ports";
+  return formatList([...new Set(texts)]) || "no ports";
 }
 
 function noPodLink({ meta, selector }: ServiceDetails): Link {
@@ -146,7 +146,7 @@ function endpointsLink(service: ServiceDetails, slices: readonly SliceDetails[])
 }
 
 function describeEndpoints({ hasAny, ready, serving }: FamilyEndpoints): string {
-  const formatNodes = (nodes: ReadonlySet<string>): string => joinWithLimit([...nodes].sort(), MAX_ITEMS_PER_LINE);
+  const formatNodes = (nodes: ReadonlySet<string>): string => formatList([...nodes].sort());
   if (ready.size > 0) return `ready on ${formatNodes(ready)}`;
   if (serving.size > 0) return `only terminating pods, on ${formatNodes(serving)}`;
   return hasAny ? "ready, but not on a node of this cluster" : "no pod is ready";

@@ -5,17 +5,25 @@
  * Messages for the user are collected in a `Report`. `addNote` takes the note's subject ("" for the whole import), and
  * `addProblem` takes a location in the input and the offending value ("" for none).
  */
+
 import { nextAnycastAddress } from "../../controller/ipam/pools/pool-config.ts";
 import type { ReservedAddress } from "../../controller/ipam/pools/reserved-addresses.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
-import { joinWithLimit } from "../../lib/model/text.ts";
 import { shellQuote } from "../output/text.ts";
 import type { PeerDraft } from "./bgp/peer-fields.ts";
 import { importPeers, type PeerObject } from "./bgp/peers.ts";
 import { fitRoutes } from "./bgp/routes.ts";
 import { type FoundConfig, type FoundObject, findConfig, type ProductMatchers, type Source } from "./input/find.ts";
-import { addNote, addProblem, deduplicate, type Note, type Problem, type Report } from "./input/report.ts";
+import {
+  addNote,
+  addProblem,
+  deduplicate,
+  formatShortList,
+  type Note,
+  type Problem,
+  type Report,
+} from "./input/report.ts";
 import { type ClusterFacts, checkPools, noteForeignSubnets, readClusterFacts } from "./pools/checks.ts";
 import { readPlacement, restrictToNodes } from "./pools/placement.ts";
 import {
@@ -135,8 +143,6 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
   },
 };
 
-const MAX_ITEMS_PER_MESSAGE = 5;
-
 /** The name of the extra pool for addresses that are in use but belong to no imported pool. */
 const UNPOOLED_POOL_NAME = "kept-addresses";
 
@@ -201,8 +207,8 @@ function reportNoPools(
   importer: ProductImporter,
 ): void {
   const names = sources.flatMap((source) => ("warning" in source ? [] : source.name));
-  const at = { file: joinWithLimit(names, MAX_ITEMS_PER_MESSAGE) || "the input", document: 1, object: "", path: "" };
-  const kinds = joinWithLimit([...found.kinds], MAX_ITEMS_PER_MESSAGE);
+  const at = { file: formatShortList(names) || "the input", document: 1, object: "", path: "" };
+  const kinds = formatShortList([...found.kinds]);
   const contents = kinds === "" ? "" : ` (the input contains ${kinds})`;
   const directory = sources.find((source) => "resources" in source)?.directory;
   const rendered = directory === undefined ? "" : `\`kubectl kustomize ${shellQuote(directory)}\`, or of `;

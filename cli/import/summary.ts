@@ -1,5 +1,5 @@
 /** Formats the outcome of an import for standard error, which stays visible when the IPPools go to a file or a pipe. */
-import { escapeControlCharacters } from "../output/text.ts";
+import { escapeControlCharacters, formatCount } from "../output/text.ts";
 import type { ImportResult } from "./import.ts";
 import { formatNote } from "./input/report.ts";
 
@@ -16,9 +16,9 @@ export function formatImportSummary(
   const countKind = (kind: string) => objects.filter((object) => object.kind === kind).length;
   const [peerCount, patchCount] = [countKind("BGPPeer"), countKind("Service")];
   const converted =
-    count(countKind("IPPool"), "pool") + (peerCount === 0 ? "" : ` and ${count(peerCount, "BGP peer")}`);
-  const patches = `Before Berth's controller starts, run the ${count(patchCount, "kubectl patch command")} in the comments at the end of the output.`;
-  const warnings = notes.length === 0 ? "" : ` with ${count(notes.length, "warning")}`;
+    formatCount(countKind("IPPool"), "pool") + (peerCount === 0 ? "" : ` and ${formatCount(peerCount, "BGP peer")}`);
+  const patches = `Before Berth's controller starts, run the ${formatCount(patchCount, "kubectl patch command")} in the comments at the end of the output.`;
+  const warnings = notes.length === 0 ? "" : ` with ${formatCount(notes.length, "warning")}`;
   const lines =
     problems.length > 0
       ? [
@@ -26,7 +26,7 @@ export function formatImportSummary(
             "error",
             problems.map(({ text }) => text),
           ),
-          `Import failed with ${count(problems.length, "error")}. The output contains only comments.`,
+          `Import failed with ${formatCount(problems.length, "error")}. The output contains only comments.`,
         ]
       : [
           ...list("warning", isOutputVisible ? [] : notes.map(formatNote)),
@@ -42,9 +42,5 @@ export function formatImportSummary(
 function list(label: string, texts: readonly string[]): readonly string[] {
   const lines = texts.slice(0, MAX_LINES_PER_KIND).map((text) => `${label}: ${text}`);
   const rest = texts.length - lines.length;
-  return rest === 0 ? lines : [...lines, `See the comments in the output for ${count(rest, `more ${label}`)}.`];
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+  return rest === 0 ? lines : [...lines, `See the comments in the output for ${formatCount(rest, `more ${label}`)}.`];
 }

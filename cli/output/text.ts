@@ -2,6 +2,7 @@
  * Helpers for terminal output. Text from the cluster, such as an annotation, must not be able to inject escape
  * sequences.
  */
+import { joinWithLimit } from "../../lib/model/text.ts";
 
 /** Replaces C0 and C1 control characters with visible `\xNN` escapes. */
 export function escapeControlCharacters(text: string): string {
@@ -35,3 +36,13 @@ export function formatUsageBar(usedFraction: number): string {
 
 /** In a cluster with more nodes, the nodes that have the same state share a line. */
 export const MAX_NODES_LISTED = 50;
+
+/** Joins the first eight items, and counts the rest. */
+export function formatList(items: readonly string[]): string {
+  return joinWithLimit(items, 8);
+}
+
+/** Returns, for example, "1 pool" or "2 pools". */
+export function formatCount(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}

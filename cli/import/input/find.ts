@@ -3,8 +3,8 @@
  * embedded in a string field. Helm parameters, SOPS-encrypted values and Kustomize patches take effect only when their
  * tool runs, so the final configuration cannot be read from the file. They are reported as problems.
  */
+
 import { asObject, asText, fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
-import { joinWithLimit } from "../../../lib/model/text.ts";
 import { fail } from "../../../lib/runtime/result.ts";
 import { shellQuote } from "../../output/text.ts";
 import { parseDocuments } from "./documents.ts";
@@ -13,7 +13,7 @@ import { readList, readString } from "./fields.ts";
 import { INDIRECT_VALUES_PATH, installsChart, type SpeakerChart, VALUES_PATH } from "./helm.ts";
 import { type Change, namedKinds, readChanges } from "./kustomize.ts";
 import { type AliasUsage, MAX_EMBEDDING_DEPTH, TOO_DEEPLY_EMBEDDED } from "./limits.ts";
-import { addNote, addProblem, childLocation, type InputLocation, type Report } from "./report.ts";
+import { addNote, addProblem, childLocation, formatShortList, type InputLocation, type Report } from "./report.ts";
 
 export interface SourceFile {
   readonly name: string;
@@ -104,7 +104,6 @@ interface Search {
   readonly isInSpeakerChart?: boolean;
 }
 
-const MAX_NAMES_PER_MESSAGE = 5;
 const ENCRYPTED = /^ENC\[/;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
@@ -122,7 +121,7 @@ export function findConfig(
   const withConfig = sources.filter((source) => searchSource(search, source).size > 0);
   const roots = withConfig.flatMap((source) => ("resources" in source ? source.directory : []));
   if (roots.length > 1) {
-    const text = `Several Kustomize directories were combined: ${joinWithLimit(roots, MAX_NAMES_PER_MESSAGE)}. If the cluster does not use all of them, name only those that it uses`;
+    const text = `Several Kustomize directories were combined: ${formatShortList(roots)}. If the cluster does not use all of them, name only those that it uses`;
     addNote(report, "", text);
   }
   const kinds = new Set(search.objects.map(({ raw }) => readString(raw["kind"]) ?? ""));

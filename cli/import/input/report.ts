@@ -2,6 +2,7 @@
  * Collects the messages of an import, which converts another load balancer's configuration into Berth's resources:
  * notes on how Berth behaves differently, and problems that prevent part of the conversion.
  */
+import { joinWithLimit } from "../../../lib/model/text.ts";
 
 /** A location in the input. */
 export interface InputLocation {
@@ -49,6 +50,11 @@ export function addProblem(report: Report, at: InputLocation, value: string, rea
   const location = [at.file, `document ${at.document}`, at.object, at.path].filter((part) => part !== "").join(", ");
   const text = `${location}${truncated === "" ? "" : ` ${JSON.stringify(truncated)}`}: ${reason}`;
   report.problems.push({ file: at.file, document: at.document, field: at.path, value: truncated, text });
+}
+
+/** Joins the first five items, and counts the rest. */
+export function formatShortList(items: readonly string[]): string {
+  return joinWithLimit(items, 5);
 }
 
 export function formatNote({ about, text }: Note): string {

@@ -1,4 +1,5 @@
 /** Puts imported pools through the controller's own checks, and finds the pool that will own an address. */
+
 import { type ClusterRanges, clusterRanges } from "../../../controller/ipam/pools/cluster-ranges.ts";
 import { runs } from "../../../controller/ipam/pools/interval-set.ts";
 import { isFatal, type PoolProblem } from "../../../controller/ipam/pools/pool-config.ts";
@@ -13,9 +14,8 @@ import { cidrRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { parseServiceCidr, type Service, serviceKey } from "../../../lib/model/service.ts";
-import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { FoundObject } from "../input/find.ts";
-import { addNote, addProblem, type Report } from "../input/report.ts";
+import { addNote, addProblem, formatShortList, type Report } from "../input/report.ts";
 import { buildPoolObject, isBgpOnly, type NamedPool } from "./pools.ts";
 
 /** What the input says about the rest of the cluster. */
@@ -30,7 +30,6 @@ export type FindOwner = (ip: Ip) => NamedPool | undefined;
 
 /** A Node does not state the length of its subnets, so the usual ones are assumed. */
 const USUAL_PREFIX_LENGTH = { 4: 24, 6: 64 } as const;
-const MAX_RANGES_PER_MESSAGE = 5;
 
 export function readClusterFacts(clusterObjects: readonly FoundObject[], services: readonly Service[]): ClusterFacts {
   const ofKind = (kind: string) => clusterObjects.filter(({ raw }) => raw["kind"] === kind);
@@ -78,10 +77,7 @@ export function noteForeignSubnets(report: Report, pools: readonly NamedPool[], 
     if (isBgpOnly(pool) || pool.hasKnownSubnets || (pool.l2?.interfaces.length ?? 0) > 0) continue;
     const foreign = pool.ranges.filter(({ range }) => !subnets.some((subnet) => rangesOverlap(subnet, range)));
     if (foreign.length === 0) continue;
-    const ranges = joinWithLimit(
-      foreign.map(({ text }) => text),
-      MAX_RANGES_PER_MESSAGE,
-    );
+    const ranges = formatShortList(foreign.map(({ text }) => text));
     const text = `No Node has an address near ${ranges}. Outside the nodes' subnets, Berth announces addresses only if you set spec.l2.interfaces, such as [eth0]`;
     addNote(report, `IPPool ${pool.newName}`, text);
   }

@@ -2,13 +2,13 @@
  * Carries over the nodes on which another load balancer's speakers run. Berth's speakers run on every node, so the
  * restriction moves into each pool's `l2.nodeSelector` and each BGPPeer's `nodeSelector`.
  */
+
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseNode } from "../../../lib/model/node.ts";
 import { type LabelSelector, matchesSelector, parseLabelSelector } from "../../../lib/model/selector.ts";
-import { joinWithLimit } from "../../../lib/model/text.ts";
 import { readList, readStringMap } from "../input/fields.ts";
 import { type FoundConfig, type FoundObject, podSpecOf } from "../input/find.ts";
-import { addNote, type Report } from "../input/report.ts";
+import { addNote, formatShortList, type Report } from "../input/report.ts";
 import { isBgpOnly, type PoolDraft } from "./pools.ts";
 import {
   formatSelector,
@@ -23,7 +23,6 @@ import {
 const OS_LABEL = /^(beta\.)?kubernetes\.io\/os$/;
 /** Taints that Kubernetes sets while a node has a problem or is cordoned. They say nothing about placement. */
 const CONDITION_TAINT = /^node\.kubernetes\.io\//;
-const MAX_NODES_PER_MESSAGE = 5;
 const REMEDY =
   "To prevent that, label the nodes that should announce, and select the label in spec.l2.nodeSelector, or in a BGPPeer's spec.nodeSelector";
 
@@ -115,6 +114,6 @@ function noteTaints(
     )
     .map(({ meta }) => meta.name);
   if (daemonSets[0] === undefined || names.length === 0) return;
-  const text = `Does not tolerate the taints of node ${joinWithLimit(names, MAX_NODES_PER_MESSAGE)}, but Berth will also announce from there. ${REMEDY}`;
+  const text = `Does not tolerate the taints of node ${formatShortList(names)}, but Berth will also announce from there. ${REMEDY}`;
   addNote(report, daemonSets[0].at.object, text);
 }

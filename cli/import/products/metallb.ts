@@ -6,7 +6,6 @@
 import type { BgpRules } from "../../../lib/model/bgp/rules.ts";
 import { asInteger, fields, type Json } from "../../../lib/model/decode.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
-import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { PeerDraft } from "../bgp/peer-fields.ts";
 import { FieldReader, objectReader, settingsReader } from "../input/field-reader.ts";
 import { readString, readStrings } from "../input/fields.ts";
@@ -17,7 +16,7 @@ import {
   noteUnknownKinds,
   type ProductMatchers,
 } from "../input/find.ts";
-import { addNote, type Report } from "../input/report.ts";
+import { addNote, formatShortList, type Report } from "../input/report.ts";
 import { readRanges } from "../pools/addresses.ts";
 import { mergeAdvertisements } from "../pools/advertisements.ts";
 import { speakersOrHelmValues } from "../pools/placement.ts";
@@ -58,7 +57,6 @@ const POOL_FIELDS = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocat
 const CONFIG_MAP_POOL_FIELDS = ["name", "protocol", "addresses", "autoAssign", "avoidBuggyIPs", "bgpAdvertisements"];
 const ALLOCATION_FIELDS = ["priority", "namespaces", "namespaceSelectors", "serviceSelectors"];
 const CONFIG_MAP_FIELDS = ["address-pools", "peers", "bgp-communities", "bfd-profiles"];
-const MAX_NAMES_PER_MESSAGE = 5;
 
 interface Advertisements {
   readonly l2: readonly L2Advertisement[];
@@ -117,7 +115,7 @@ function noteFrrConfigurations(report: Report, objects: readonly FoundObject[]):
   const text =
     "Not imported. Recreate its neighbors as BGPPeers if Berth should announce to them. Berth does not receive routes, and cannot share a router with frr-k8s on the same node";
   for (const name of names) if (!isGenerated(name)) addNote(report, name, text);
-  const generated = joinWithLimit(names.filter(isGenerated), MAX_NAMES_PER_MESSAGE);
+  const generated = formatShortList(names.filter(isGenerated));
   const remedy =
     "frr-k8s keeps these sessions open after MetalLB's speakers stop. Stop it too before you apply the BGPPeers";
   if (generated !== "") addNote(report, generated, `Not imported, because MetalLB generates them. ${remedy}`);
