@@ -1,19 +1,13 @@
 /** Tests whether Service addresses are reachable from this machine. */
+
 import { connect } from "node:net";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { readBackends, unlessForbidden } from "../cluster/read.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { isRoutedOnly, type NodeAddress } from "../explain/next-steps.ts";
-import {
-  type Attempt,
-  type ConnectionFinding,
-  chooseTargets,
-  describeConnections,
-  entryPointOf,
-  type Target,
-  type TestedTarget,
-} from "./connections.ts";
+import { type Attempt, entryPointOf, type Target, type TestedTarget } from "./causes.ts";
+import { type ConnectionFinding, chooseTargets, describeConnections } from "./connections.ts";
 import { skipped } from "./finding.ts";
 
 /** Linux reports an unanswered ARP request after 3 s, and that error says more than a timeout. */

@@ -1,14 +1,10 @@
 /** Tests how `doctor` connects to Services and interprets the results. */
+
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
-import {
-  type Attempt,
-  addConnections,
-  chooseTargets,
-  describeConnections,
-  type TestedTarget,
-} from "../../../cli/doctor/connections.ts";
+import type { Attempt, TestedTarget } from "../../../cli/doctor/causes.ts";
+import { addConnections, chooseTargets, describeConnections } from "../../../cli/doctor/connections.ts";
 import { failure } from "../../../cli/doctor/finding.ts";
 import { checkReachability } from "../../../cli/doctor/reachability.ts";
 import { fields } from "../../../lib/model/decode.ts";
