@@ -10,7 +10,7 @@ import type { Json } from "../../lib/model/decode.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { Link } from "../explain/chain.ts";
+import type { Link } from "../explain/explanation.ts";
 import { findEntryPoint } from "../explain/holder.ts";
 import {
   announcementRemedy,

@@ -18,9 +18,9 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
-import { buildChain, type Chain, type Link } from "./chain.ts";
+import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
-import { buildChainWithTest } from "./next-steps.ts";
+import { buildExplanationWithTest } from "./next-steps.ts";
 import {
   announcementLinks,
   controllerLink,
@@ -30,7 +30,7 @@ import {
 } from "./service.ts";
 import { trafficLinks } from "./traffic.ts";
 
-export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
+export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   // The controller's allocation state (the pools, and which addresses are in use), rebuilt from the cluster's objects.
   const { allocations } = snapshot.context;
   const owner = ownerOf(allocations, ip);
@@ -46,7 +46,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
       owner.type === "vip"
         ? "The address is being released"
         : "A Service can request this address with the berth.dev/ips annotation";
-    return buildChain(subject, [...externalLinks, ...links], conclusion);
+    return buildExplanation(subject, [...externalLinks, ...links], conclusion);
   }
   const services = relatedServices(snapshot, { ip });
   const serviceLinks = services.flatMap((service) => {
@@ -56,7 +56,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Chain {
     return [heading, ...serviceWarningLinks(snapshot, service), ...traffic];
   });
   const allLinks = [...links, ...externalLinks, ...serviceLinks, ...announcementLinks(snapshot, owner.vip)];
-  return buildChainWithTest(subject, allLinks, services[0], findEntryPoint(snapshot, owner.vip));
+  return buildExplanationWithTest(subject, allLinks, services[0], findEntryPoint(snapshot, owner.vip));
 }
 
 /** Users often expect Berth to announce the addresses in a Service's spec.externalIPs. */

@@ -15,7 +15,7 @@ import type { LastResortRank } from "../../speaker/eligibility/node.ts";
 import { endpointsOf, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { describeRoutes, isSessionSelected, missingPeerProblems, unusedRouteProblems } from "./bgp-routes.ts";
-import { type Link, skippedLink } from "./chain.ts";
+import { type Link, skippedLink } from "./explanation.ts";
 
 const LABEL = "BGP";
 const DRAINED_RANK: LastResortRank = 2;

@@ -18,7 +18,7 @@ import { endpointsOf, listNodesWithSpeakers, type Snapshot } from "../cluster/sn
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
 import { ALLOCATE_ONLY } from "./bgp.ts";
-import type { Link } from "./chain.ts";
+import type { Link } from "./explanation.ts";
 import type { EntryPoint, NodeAddress } from "./next-steps.ts";
 
 export const KUBE_PROXY_NOT_READY =

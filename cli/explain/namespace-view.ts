@@ -12,9 +12,9 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import type { Backends } from "../cluster/snapshot.ts";
 import { formatAge } from "../output/age.ts";
 import { ALLOCATE_ONLY } from "./bgp.ts";
-import { buildChain, type Chain, type Link, skippedLink } from "./chain.ts";
+import { buildExplanation, type Explanation, type Link, skippedLink } from "./explanation.ts";
 import { announcingHolder, describeAnnouncement } from "./holder.ts";
-import { buildChainWithTest } from "./next-steps.ts";
+import { buildExplanationWithTest } from "./next-steps.ts";
 import { addressLink, serviceSpecLink } from "./service.ts";
 import { sourceRangesLink, trafficLinks } from "./traffic.ts";
 
@@ -31,10 +31,10 @@ export interface NamespaceView {
 
 const MAX_EVENTS = 5;
 
-export function explainFromNamespace({ service, backends, events, vips, wallMs }: NamespaceView): Chain {
+export function explainFromNamespace({ service, backends, events, vips, wallMs }: NamespaceView): Explanation {
   const subject = `Service ${serviceKey(service.meta)}`;
   const specLink = serviceSpecLink(service);
-  if (specLink.state === "broken") return buildChain(subject, [specLink], "");
+  if (specLink.state === "broken") return buildExplanation(subject, [specLink], "");
   const links = [
     specLink,
     addressLink(service, []),
@@ -56,7 +56,7 @@ export function explainFromNamespace({ service, backends, events, vips, wallMs }
     ...(vip && { mode: announcementMode(vip) }),
     ...(holder && { holder: { node: holder.node, mac: holder.mac, ip: undefined } }),
   };
-  return buildChainWithTest(subject, links, service, address ? { address, ...entry } : undefined);
+  return buildExplanationWithTest(subject, links, service, address ? { address, ...entry } : undefined);
 }
 
 /** Shows the latest event of each reason, oldest first. Events outlive their cause, so they never break the chain. */

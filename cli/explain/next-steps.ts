@@ -4,7 +4,7 @@
  */
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
 import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
-import { buildChain, type Chain, type Link, skippedLink } from "./chain.ts";
+import { buildExplanation, type Explanation, type Link, skippedLink } from "./explanation.ts";
 
 /** Where traffic for an address enters the cluster. The optional fields are missing if they are not known. */
 export interface EntryPoint {
@@ -22,13 +22,13 @@ export interface NodeAddress {
   readonly ip: string | undefined;
 }
 
-/** Like `buildChain`, but adds a connection test if no link is broken. */
-export function buildChainWithTest(
+/** Like `buildExplanation`, but adds a connection test if no link is broken. */
+export function buildExplanationWithTest(
   subject: string,
   links: readonly Link[],
   service: ServiceDetails | undefined,
   entry: EntryPoint | undefined,
-): Chain {
+): Explanation {
   const port = service?.ports.find(({ protocol }) => protocol === "TCP") ?? service?.ports[0];
   const passed = new Set(links.filter(({ state }) => state === "ok").map(({ what }) => what));
   const summary = `No problems found in these checks: ${[...passed].join(", ")}`;
@@ -38,13 +38,13 @@ export function buildChainWithTest(
     entry === undefined ||
     links.some(({ state }) => state === "broken")
   )
-    return buildChain(subject, links, summary);
+    return buildExplanation(subject, links, summary);
   const devices = isRoutedOnly(entry) || entry.mode === "both" ? "switches, routers" : "switches";
   const unchecked = skippedLink("Connection", `firewalls, the CNI, ${devices}, and whether the pods listen`);
   const test = `To test from a machine ${isRoutedOnly(entry) ? "behind the router" : "on the same network"}, ${connectInstruction(entry.address, port.port, port)}`;
-  const chain = buildChain(subject, [...links, unchecked], `${summary}. ${test}`);
+  const explanation = buildExplanation(subject, [...links, unchecked], `${summary}. ${test}`);
   const hasWarning = links.some(({ wayOut }) => wayOut !== undefined);
-  return { ...chain, nextSteps: [...(hasWarning ? [test] : []), ...describeOutcomes(entry, service, port)] };
+  return { ...explanation, nextSteps: [...(hasWarning ? [test] : []), ...describeOutcomes(entry, service, port)] };
 }
 
 function describeOutcomes(entry: EntryPoint, { sourceRanges }: ServiceDetails, port: PortMapping): readonly string[] {

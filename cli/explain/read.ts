@@ -15,11 +15,11 @@ import { parseServiceDetails, type ServiceDetails } from "../cluster/service-det
 import { namespaceOfSubject, parseSubject } from "../cluster/subject.ts";
 import type { Session } from "../connect/session.ts";
 import { explainAddress } from "./address.ts";
-import type { Chain } from "./chain.ts";
+import type { Explanation } from "./explanation.ts";
 import { explainFromNamespace, type NamespaceView } from "./namespace-view.ts";
 import { explainService } from "./service.ts";
 
-export async function explainSubject(session: Session, text: string): Promise<Chain> {
+export async function explainSubject(session: Session, text: string): Promise<Explanation> {
   try {
     const { snapshot: cluster, subject } = await resolveSubject(session, text);
     const snapshot = await withKubeletLeases(session.api, cluster);

@@ -2,7 +2,7 @@
 
 import type { Colourise } from "../output/status.ts";
 import { escapeControlCharacters } from "../output/text.ts";
-import type { Chain, Link } from "./chain.ts";
+import type { Explanation, Link } from "./explanation.ts";
 
 /** The colour and symbol for each outcome of a check. "open" means a warning or information. */
 export const STATE_SYMBOLS = {
@@ -16,7 +16,10 @@ export const STATE_SYMBOLS = {
  * Renders the result of `explain`: a chain of checks (links), each with its label (`what`) and findings, then a
  * conclusion.
  */
-export function renderExplanation({ subject, links, conclusion, nextSteps = [] }: Chain, colourise: Colourise): string {
+export function renderExplanation(
+  { subject, links, conclusion, nextSteps = [] }: Explanation,
+  colourise: Colourise,
+): string {
   const width = Math.max(...links.map((link) => link.what.length));
   const renderLink = ({ what, state, lines, isSkipped }: Link): string => {
     const [colour, symbol] = STATE_SYMBOLS[isSkipped ? "skipped" : state];

@@ -13,7 +13,7 @@ import type { InterfaceRoute, SpeakerInterface } from "../../lib/model/speaker-i
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
 import { shellQuote } from "../output/text.ts";
-import { type Link, skippedLink } from "./chain.ts";
+import { type Link, skippedLink } from "./explanation.ts";
 import { announcingHolder } from "./holder.ts";
 
 const LABEL = "Return route";

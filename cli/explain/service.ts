@@ -26,17 +26,17 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
-import { buildChain, type Chain, type Link, warningLink } from "./chain.ts";
+import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
-import { buildChainWithTest } from "./next-steps.ts";
+import { buildExplanationWithTest } from "./next-steps.ts";
 import { describePools } from "./pools.ts";
 import { returnRouteLinks } from "./return-route.ts";
 import { trafficLinks } from "./traffic.ts";
 
-export function explainService(snapshot: Snapshot, service: ServiceDetails): Chain {
+export function explainService(snapshot: Snapshot, service: ServiceDetails): Explanation {
   const subject = `Service ${serviceKey(service.meta)}`;
   const specLink = serviceSpecLink(service);
-  if (specLink.state === "broken") return buildChain(subject, [specLink], "");
+  if (specLink.state === "broken") return buildExplanation(subject, [specLink], "");
   const vips = vipsOfService(snapshot.context.allocations, serviceKey(service.meta));
   const links = [
     specLink,
@@ -49,7 +49,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Cha
     ...vips.flatMap((vip) => announcementLinks(snapshot, vip)),
   ];
   const vip = vips.find(({ address }) => address === service.ingress[0]?.ip) ?? vips[0];
-  return buildChainWithTest(subject, links, service, vip && findEntryPoint(snapshot, vip));
+  return buildExplanationWithTest(subject, links, service, vip && findEntryPoint(snapshot, vip));
 }
 
 export function announcementLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {

@@ -15,7 +15,7 @@ import {
 } from "../cluster/service-details.ts";
 import type { Backends } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
-import { type Link, skippedLink } from "./chain.ts";
+import { type Link, skippedLink } from "./explanation.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const CILIUM_PROXY_LINK: Link = {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "@jest/globals";
-import type { Link } from "../../cli/explain/chain.ts";
+import type { Link } from "../../cli/explain/explanation.ts";
 import { secondDevice, secondInterfaceOf } from "../lab/network/second-segment.ts";
 import { sourceDir } from "../lab/paths.ts";
 import { target } from "./berth.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { readCluster } from "../../../cli/cluster/read.ts";
 import { type ClusterEnvironment, dataPlaneHints, runChecks } from "../../../cli/doctor/checks.ts";
-import { readClusterEnvironment } from "../../../cli/doctor/read-environment.ts";
+import { readClusterEnvironment } from "../../../cli/doctor/read.ts";
 import { renderFindings } from "../../../cli/doctor/render.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";

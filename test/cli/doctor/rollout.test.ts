@@ -1,6 +1,6 @@
 /** How `doctor` names the cause of a stalled update. */
 import { expect, test } from "@jest/globals";
-import { checkBerthRollouts } from "../../../cli/doctor/read-workloads.ts";
+import { checkBerthRollouts } from "../../../cli/doctor/read.ts";
 import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { fakeApiFor, type Lists } from "../fixtures.ts";

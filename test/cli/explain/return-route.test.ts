@@ -1,6 +1,6 @@
 /** Tests the check that replies to clients leave through the announcing interface. */
 import { describe, expect, test } from "@jest/globals";
-import type { Link } from "../../../cli/explain/chain.ts";
+import type { Link } from "../../../cli/explain/explanation.ts";
 import { returnRouteLinks } from "../../../cli/explain/return-route.ts";
 import { HEALTHY_CLUSTER, loadSubject, speaker, type VipParts, vip } from "../fixtures.ts";
 

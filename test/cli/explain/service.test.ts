@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { readCluster } from "../../../cli/cluster/read.ts";
 import { explainAddress } from "../../../cli/explain/address.ts";
-import type { Chain } from "../../../cli/explain/chain.ts";
+import type { Explanation } from "../../../cli/explain/explanation.ts";
 import { ineligibilityMessage } from "../../../cli/explain/holder.ts";
 import { explainService } from "../../../cli/explain/service.ts";
 import { fields } from "../../../lib/model/decode.ts";
@@ -21,14 +21,14 @@ import {
   vip,
 } from "../fixtures.ts";
 
-async function explained(changes: Lists, text = "svc/web"): Promise<Chain> {
+async function explained(changes: Lists, text = "svc/web"): Promise<Explanation> {
   const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
   return "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
 }
 
-const broken = ({ links }: Chain): readonly string[] =>
+const broken = ({ links }: Explanation): readonly string[] =>
   links.filter(({ state }) => state === "broken").map(({ what }) => what);
-const lines = ({ links }: Chain, what: string): string =>
+const lines = ({ links }: Explanation, what: string): string =>
   links.find((one) => one.what === what)?.lines.join("\n") ?? "";
 
 const EXCLUDED = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };

@@ -1,7 +1,5 @@
-/**
- * Reads the Kubernetes version, kube-proxy's settings and all DaemonSets for `kubectl berth doctor`. `fields` and
- * `items` read a JSON value as an object or a list, which is empty if the value has another type.
- */
+/** Reads what `doctor` checks besides the snapshot: the rest of the cluster, and Berth's own workloads. */
+
 import { load } from "js-yaml";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
@@ -10,6 +8,10 @@ import { asBoolean, asText, fields, items, type Json, parseMeta } from "../../li
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { listItems, unlessForbidden } from "../cluster/read.ts";
 import type { ClusterEnvironment, DaemonSet } from "./checks.ts";
+import { type Finding, skipped } from "./finding.ts";
+import { checkRollouts } from "./rollout.ts";
+
+const BERTH_SELECTOR = { labelSelector: "app.kubernetes.io/name=berth" };
 
 export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvironment> {
   const [version, proxy, daemonSets, pools] = await Promise.all([
@@ -24,7 +26,6 @@ export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvir
     version: asText(fields(version)["gitVersion"]) ?? "",
     proxy: proxy === undefined ? undefined : parseKubeProxyConfig(proxy),
     daemonSets: daemonSets?.flatMap(parseDaemonSet),
-    /** Berth counts as installed if the API server knows its IPPool CRD. */
     isInstalled: pools !== undefined,
   };
 }
@@ -50,4 +51,24 @@ function parseKubeProxyConfig(configMap: Json): ClusterEnvironment["proxy"] {
   } catch {
     return undefined;
   }
+}
+
+/** @param namespace The namespace in which Berth is installed. */
+export async function checkBerthRollouts(api: KubeApi, namespace: string): Promise<readonly Finding[]> {
+  const list = (apiVersion: string, resource: string, query: Readonly<Record<string, string>> = BERTH_SELECTOR) =>
+    listItems(api, apiPath(apiVersion, resource, { namespace }), query);
+  const lists = await unlessForbidden(
+    Promise.all([
+      list("apps/v1", "daemonsets"),
+      list("apps/v1", "deployments"),
+      list("v1", "pods"),
+      list("v1", "events", { fieldSelector: "type=Warning" }),
+    ]),
+  );
+  if (lists === undefined) {
+    const permission = `permission to list DaemonSets, Deployments, pods and events in ${namespace}`;
+    return [skipped(`Berth's pods were not checked: you need ${permission}`)];
+  }
+  const [daemonSets, deployments, pods, warnings] = lists;
+  return checkRollouts({ daemonSets, deployments, pods, warnings });
 }

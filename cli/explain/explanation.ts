@@ -20,7 +20,7 @@ export interface Link {
   readonly since?: string;
 }
 
-export interface Chain {
+export interface Explanation {
   /** What is being explained, such as "Service shop/web" or "Address 192.0.2.10". */
   readonly subject: string;
   readonly links: readonly Link[];
@@ -34,7 +34,7 @@ export interface Chain {
  * Concludes with the remedy of the first broken link, or else of the first link that has a remedy. `defaultConclusion`
  * is used if there is nothing to fix.
  */
-export function buildChain(subject: string, links: readonly Link[], defaultConclusion: string): Chain {
+export function buildExplanation(subject: string, links: readonly Link[], defaultConclusion: string): Explanation {
   const first = links.find(({ state }) => state === "broken") ?? links.find(({ wayOut }) => wayOut !== undefined);
   return {
     subject,
