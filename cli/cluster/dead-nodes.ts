@@ -21,7 +21,9 @@ type Observer = Pick<Session, "api" | "sleep">;
 
 /**
  * Like `readCluster`, and also finds the expired Leases. A renewal time that is close to this machine's clock is
- * trusted. Any other means either a stopped process or a wrong clock, and only waiting for a renewal tells which.
+ * trusted. Any other means either a stopped process or a wrong clock, and only waiting for a renewal tells which. So
+ * the clocks need not agree. The limit is that if a speaker stops while its clock is 30 s ahead, it counts as running
+ * again about 30 s later, for 8 s.
  */
 export async function observeCluster(observer: Observer, allowNotInstalled = false): Promise<Snapshot> {
   const cluster = await readCluster(observer.api, allowNotInstalled);

@@ -7,8 +7,8 @@ import type { Snapshot } from "./snapshot.ts";
 import { parseSubject, relatedServices, type Subject } from "./subject.ts";
 
 /**
- * Reads the cluster's objects into a snapshot, including the backends of the Service or address that `text`
- * names (the subject of the command). Throws "not-found" if `text` is neither an existing Service nor a valid address.
+ * Reads the cluster's objects into a snapshot, including the backends of the Service or address that `text` names.
+ * Throws "not-found" if `text` is neither an existing Service nor a valid address.
  */
 export async function resolveSubject(
   { api, namespace, sleep }: Session,

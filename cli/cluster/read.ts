@@ -1,7 +1,6 @@
 /**
  * Reads the cluster's objects, and uses the controller's own code to work out from them which addresses are assigned
- * and which are free (the plan context). `vips` are the VirtualIP objects, one for each assigned address. `speakers`
- * are the Leases of Berth's per-node pods.
+ * and which are free (the plan context).
  */
 
 import { buildPlanContext } from "../../controller/ipam/context.ts";
@@ -95,7 +94,7 @@ async function readSnapshot(api: KubeApi, allowNotInstalled: boolean): Promise<S
   };
   const cacheByObjectKey = <T extends { readonly meta: ObjectMeta }>(objects: readonly T[]) =>
     createCache(objects, ({ meta }) => objectKey(meta.namespace, meta.name));
-  // Each speaker publishes its node's interfaces, and the outside hosts that it found, in annotations of its Lease.
+  // Each speaker publishes its node's interfaces, and the foreign hosts that it found, in annotations of its Lease.
   const leaseNetworkAnnotations = leases.flatMap((raw) => parseRawNodeNetworks(raw) ?? []);
   const planContext = buildPlanContext({
     services: cacheByObjectKey(parsed.services),

@@ -1,6 +1,6 @@
 /**
  * A snapshot is the input to the commands: the cluster's objects at one moment, and the state that the controller and
- * the speakers (Berth's per-node pods) derive from them.
+ * the speakers derive from them.
  */
 
 import { vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
@@ -59,8 +59,7 @@ export function listNodesWithSpeakers(snapshot: Snapshot): readonly ClusterNode[
   const speakers = new Map(snapshot.speakers.map((lease) => [lease.node, lease]));
   return snapshot.nodes.map((node) => {
     const lease = speakers.get(node.meta.name);
-    // `instance` identifies the speaker process that holds the node's Lease. It is "" once that process has released
-    // the Lease.
+    // A released Lease has no instance.
     const hasSpeaker = lease !== undefined && lease.instance !== "";
     const speaker = hasSpeaker ? speakerFromLease(lease, hasSpeakerLeaseExpired(snapshot, lease.node)) : undefined;
     return { name: node.meta.name, node: toNodeObjectInfo(node), speaker };
@@ -68,16 +67,14 @@ export function listNodesWithSpeakers(snapshot: Snapshot): readonly ClusterNode[
 }
 
 /**
- * Whether another program has written addresses other than Berth's into the Service's status. `ingressWriter` is the
- * field manager of status.loadBalancer.ingress. A foreign name there is not proof: if the previous load balancer had
- * already written the addresses that Berth assigned, Berth leaves the field unchanged and the old name stays. So the
- * addresses are compared too.
+ * Whether another program has written addresses other than Berth's into the Service's status. A foreign field manager
+ * is not proof: if the previous load balancer had already written the addresses that Berth assigned, Berth leaves the
+ * field unchanged and the old name stays. So the addresses are compared too.
  */
 export function isStatusOverwritten({ context }: Snapshot, service: Service): boolean {
   const { ingress, ingressWriter = FIELD_MANAGER, meta } = service;
   // `true`: Services without a loadBalancerClass count as managed too.
   if (!isManagedByBerth(service, true) || ingressWriter === FIELD_MANAGER) return false;
-  // The addresses that Berth has assigned to the Service. Each is recorded in a VirtualIP object ("vip").
   const allocated = vipsOfService(context.allocations, serviceKey(meta)).map(({ address }) => address);
   return ingress.length !== allocated.length || ingress.some(({ ip }) => !allocated.includes(ip));
 }

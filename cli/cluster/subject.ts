@@ -51,7 +51,7 @@ export function namespaceOfSubject(text: string): string | undefined {
   return SERVICE_NAME_PATTERN.exec(text.trim().replace(KIND_PREFIX, ""))?.[1]?.slice(0, -1);
 }
 
-/** Returns the VirtualIP objects, one for each assigned address, that belong to the Service or address. */
+/** Returns the VirtualIPs of the Service or address. */
 export function vipsOfSubject({ vips }: Pick<Snapshot, "vips">, subject: Subject<Service>): readonly VirtualIP[] {
   if ("ip" in subject) return vips.filter(({ address }) => address === formatIp(subject.ip));
   const key = serviceKey(subject.service.meta);

@@ -1,6 +1,6 @@
 /**
  * `kubectl berth watch`: prints the time and reason whenever an address appears, disappears or moves to another node.
- * All three count as a "move". It watches the VirtualIPs, Berth's custom resources for allocated addresses.
+ * All three count as a "move".
  */
 import { formatMove, MoveFinder } from "../../controller/view/moves.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";

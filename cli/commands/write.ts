@@ -23,7 +23,6 @@ export function addWriteCommands(program: Command, openSession: OpenSession): vo
       await moveAddresses(await open(options), subjectText, options.to, printLine);
     });
 
-  /** A drained node is a "last resort": it announces an address only if no other node can. */
   addWriteCommand(program, "drain")
     .argument("<node>")
     .description(

@@ -83,7 +83,6 @@ function serviceChoice(raw: Json): readonly Choice[] {
   return [{ text: `svc/${service.meta.name}`, description: service.ingress.map(({ ip }) => ip).join(" and ") }];
 }
 
-/** Turns a VirtualIP, Berth's custom resource for one allocated address, into a completion. */
 function addressChoice(raw: Json): readonly Choice[] {
   const vip = parseVirtualIP(raw);
   return vip === undefined ? [] : [{ text: vip.address, description: usedByText(vip.services) }];

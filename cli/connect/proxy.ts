@@ -1,6 +1,7 @@
 /**
  * Reaches the API server through `kubectl proxy`, so that every kubeconfig, login method and flag works as in kubectl.
- * One `kubectl get --raw` for each request would be simpler, but would log in each time.
+ * One `kubectl get --raw` for each request would be simpler, but would log in each time. The proxy runs until the
+ * command ends.
  */
 import { randomUUID } from "node:crypto";
 import { mkdtempSync } from "node:fs";

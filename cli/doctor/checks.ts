@@ -1,7 +1,6 @@
 /**
  * The checks of `kubectl berth doctor`: what would stop Berth from working in this cluster and, once it is installed,
- * the problems that its speakers report. A speaker is the Berth pod on each node that replies to ARP and NDP for
- * Service addresses.
+ * the problems that its speakers report.
  */
 
 import { runs } from "../../controller/ipam/pools/interval-set.ts";
@@ -224,7 +223,6 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
     if (!usesLayer2({ l2 })) return overlapWarning ?? [];
     if (nodeInterfaces.length === 0)
       return skipped(`IPPool ${name} was not checked: no speaker has reported its node's interfaces`);
-    // `owned` is the set of all addresses in the pool, and `runs` splits a set into contiguous ranges.
     const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })));
     const withoutInterface = ranges.filter(({ family, first, last }) =>
       [first, last].some(

@@ -1,7 +1,4 @@
-/**
- * Finds out why Berth's pods do not start, which is what stalls a rolling update. The objects are unparsed JSON:
- * `fields` reads a value as an object and `items` as a list, and both return an empty one for any other value.
- */
+/** Finds out why Berth's pods do not start, which is what stalls a rolling update. */
 
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { formatList } from "../output/text.ts";
@@ -19,10 +16,7 @@ export interface Workloads {
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 const MAX_OUTPUT_CHARACTERS = 500;
 
-/**
- * Returns one finding (a line of `doctor`'s output) per problem. A pod that is still starting and has shown no fault
- * yet is not reported.
- */
+/** Returns one finding per problem. A pod that is still starting and has shown no fault yet is not reported. */
 export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workloads): readonly Finding[] {
   const check = (kind: "daemonset" | "deployment", workload: Json): readonly Finding[] => {
     const meta = parseMeta(workload);

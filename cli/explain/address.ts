@@ -1,10 +1,4 @@
-/**
- * `kubectl berth explain ADDRESS`: which Services use an address, and which node (its holder) announces it. A `vip` is
- * the VirtualIP object that records an assigned address.
- *
- * The result is a chain of checks, each called a link. A link has a label (`what`), a state and possibly a remedy
- * (`wayOut`). The state "open" means a warning or information.
- */
+/** `kubectl berth explain ADDRESS`: which Services use an address, and which node announces it. */
 
 import { type Owner, ownerOf } from "../../controller/ipam/allocation/allocations.ts";
 import { poolOf } from "../../controller/ipam/allocation/allocator.ts";
@@ -31,11 +25,8 @@ import {
 import { trafficLinks } from "./traffic.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
-  // The controller's allocation state (the pools, and which addresses are in use), rebuilt from the cluster's objects.
   const { allocations } = snapshot.context;
   const owner = ownerOf(allocations, ip);
-  // Warns if an assigned address is no longer in its pool, or if the cluster itself uses it, as a ClusterIP for
-  // example.
   const warning = owner.type === "vip" ? outsidePoolOrReservedLink(snapshot, owner.vip) : undefined;
   const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), usageLink(owner, snapshot.wallMs)];
   const subject = `Address ${formatIp(ip)}`;
@@ -107,7 +98,6 @@ function usageLink(owner: Owner, wallMs: number): Link {
     case "claim":
       return { what: label, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
-      // A quarantined address is withheld from Services for a time, because a host outside the cluster uses it.
       const { quarantine, services } = owner.vip;
       if (quarantine === undefined) return { what: label, state: "ok", lines: services.map(serviceKey) };
       const remaining = formatAge(new Date(wallMs).toISOString(), Date.parse(quarantine.until));

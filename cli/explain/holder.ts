@@ -1,7 +1,6 @@
 /**
- * Explains which node announces an address (its holder), which other nodes could take over (the standby nodes), and why
- * the rest are not eligible. The speaker is the Berth pod that does the announcing on each node. A drained node is one
- * marked by `kubectl berth drain`, and is used only as a last resort.
+ * Explains which node announces an address, which other nodes could take over (the standby nodes), and why the rest are
+ * not eligible.
  */
 
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
@@ -36,10 +35,7 @@ const remediesIn = ({ namespace, bgpPeers = [] }: Snapshot): Partial<Record<Excl
   "speaker-lease-expired": `check the speaker pods: kubectl -n ${namespace} get daemonset,pods -o wide`,
 });
 
-/**
- * Returns the check of `explain` that says whether the address is announced. A `Link` is one check in the chain that
- * the command prints: `what` is its label and `wayOut` its remedy. The state "open" means a warning.
- */
+/** Checks whether the address is announced in layer 2. */
 export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const { ordered, excluded } = rankNodes(snapshot, vip);
   const holder = announcingHolder(vip);
@@ -101,7 +97,6 @@ export function announcingHolder({ holder, conditions }: VirtualIP): VirtualIP["
 export function describeAnnouncement(vip: VirtualIP, wallMs: number, labelNode = (node: string) => node): string {
   const holder = announcingHolder(vip);
   if (holder === undefined) return "not announced by any node";
-  // `holder.reason` says why the address last moved.
   return `announced by ${labelNode(holder.node)} on ${holder.interface} (MAC ${holder.mac}) for ${formatAge(holder.since, wallMs)} (${holder.reason})`;
 }
 
@@ -166,10 +161,7 @@ export function unknownNodeMessage({ nodes }: Pick<Snapshot, "nodes">, node: str
   return names.includes(node) ? undefined : `node "${node}" not found. Available: ${formatList(names) || "<none>"}`;
 }
 
-/**
- * Ranks the nodes as the speakers do, applying the pool's node and interface restrictions (`vip.l2`). `ordered` lists
- * the eligible nodes, most preferred first. `excluded` lists the other nodes, each with a reason.
- */
+/** Ranks the nodes as the speakers do, applying the pool's node and interface restrictions (`vip.l2`). */
 function rankNodes(snapshot: Snapshot, vip: VirtualIP): ReturnType<typeof rankCandidates> {
   const ip = parseIp(vip.address);
   if (!ip.ok) return { ordered: [], excluded: [] };

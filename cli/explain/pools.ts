@@ -58,17 +58,13 @@ function describeAvailability(
   name: string,
   requestedPools: readonly string[],
 ): string {
-  // `poolSpace` holds the pool's settings and its free addresses.
   const poolSpace = findPoolSpace(context.allocations.allocator, name);
   if (poolSpace === undefined) return "cannot be used";
   if (requestedPools.length === 0 && !poolSpace.pool.autoAssign) return "must be requested by name (autoAssign: false)";
-  // `ruleProblem` checks the pool's access rules: it returns a problem if the pool is being deleted, or does not allow
-  // the Service's namespace or labels.
   const restriction = ruleProblem(context, service, poolSpace.pool);
   if (restriction !== undefined) return restriction.message;
   const perFamily = familiesOf(service).map((family: Family) => {
-    // `owned` has the addresses that belong to this pool, free or not. Where two pools overlap, only one of them owns
-    // the shared addresses.
+    // Where two pools overlap, only one of them owns the shared addresses.
     if (poolSpace.pool.owned[family] === undefined) return `no IPv${family} addresses`;
     const free = size(poolSpace.free[family]);
     return free === 0n

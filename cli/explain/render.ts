@@ -4,7 +4,7 @@ import type { Colourise } from "../output/status.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import type { Explanation, Link } from "./explanation.ts";
 
-/** The colour and symbol for each outcome of a check. "open" means a warning or information. */
+/** The colour and symbol for each outcome of a check. */
 export const STATE_SYMBOLS = {
   ok: ["green", "✓"],
   open: ["yellow", "•"],
@@ -12,10 +12,6 @@ export const STATE_SYMBOLS = {
   skipped: ["yellow", "?"],
 } as const;
 
-/**
- * Renders the result of `explain`: a chain of checks (links), each with its label (`what`) and findings, then a
- * conclusion.
- */
 export function renderExplanation(
   { subject, links, conclusion, nextSteps = [] }: Explanation,
   colourise: Colourise,

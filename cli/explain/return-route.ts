@@ -1,6 +1,6 @@
 /**
- * Checks that the holder (the node that announces an address) sends replies to clients through the announcing
- * interface. Replies that leave through another one are often dropped by a router or firewall.
+ * Checks that the holder sends replies to clients through the announcing interface. Replies that leave through another
+ * one are often dropped by a router or firewall.
  *
  * A finding is only a warning. Berth does not know where the clients are, cannot see policy routing rules, and some
  * networks do deliver such replies.

@@ -1,10 +1,5 @@
 /**
  * `kubectl berth explain svc/NAME`: why a Service has or lacks an address, and why that address may not be announced.
- *
- * The result is a chain of checks, called links. In a link, `what` is the label and `wayOut` is the remedy. The state
- * "open" marks a warning or information. A `vip` is the VirtualIP object that records an assigned address, and its
- * holder is the node that announces the address. The `snapshot` contains the objects read from the cluster. Its
- * `context` has the pools and allocated addresses in the form that the controller's code uses.
  */
 
 import { vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
@@ -138,17 +133,14 @@ export function outsidePoolOrReservedLink({ context }: Snapshot, vip: VirtualIP)
   return { what: "Pool", state: stillWorks ? "open" : "broken", lines: [warning.message], wayOut: warning.message };
 }
 
-/**
- * Warns if Services with the same berth.dev/sharing-key annotation, which should share one address, have different
- * ones.
- */
+/** Warns if Services with the same sharing key have different addresses. */
 function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
   const splits = findSplitKeys(context);
   const messages = vips.flatMap(({ meta }) => splits.get(meta.name)?.message ?? []);
   return messages.map((message) => warningLink("Sharing", message));
 }
 
-/** Reports that another program, the field manager `ingressWriter`, overwrote the addresses in the Service's status. */
+/** Reports that another program overwrote the addresses in the Service's status. */
 function statusLink({ ingress, ingressWriter }: Service): Link {
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
   const change = addresses.length === 0 ? "cleared the addresses" : `set the address to ${formatList(addresses)}`;

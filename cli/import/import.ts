@@ -1,9 +1,6 @@
 /**
  * The core of `kubectl berth import`: converts another load balancer's configuration into IPPools, BGPPeers and
  * Service patches.
- *
- * Messages for the user are collected in a `Report`. `addNote` takes the note's subject ("" for the whole import), and
- * `addProblem` takes a location in the input and the offending value ("" for none).
  */
 
 import { nextAnycastAddress } from "../../controller/ipam/pools/pool-config.ts";
@@ -262,7 +259,7 @@ function createPoolsForUnpooled(
   for (let from = 0; from < ranges.length; from += MAX_RANGES_PER_POOL) {
     const name = uniqueValidName(UNPOOLED_POOL_NAME, taken);
     taken.add(name);
-    // `at` and `name` are a pool's location and name in the input, which this pool lacks. `newName` names the IPPool.
+    // This pool has no location in the input.
     const at = { file: "", document: 1, object: "", path: "" };
     created.push({
       at,

@@ -1,13 +1,9 @@
 /**
  * The commands that change the cluster. Each prints its outcome, or in a dry run the expected outcome.
- * - move: makes a chosen node the holder of an address, that is, the node that announces it.
+ * - move: makes a chosen node the holder of an address.
  * - drain, undrain: move all addresses off a node, and allow the node to hold addresses again.
  * - pin: makes Services request their current addresses explicitly.
  * - renumber: gives new addresses to Services whose address is no longer in its pool.
- *
- * A `vip` is the VirtualIP object that records an assigned address. A "subject" is the Service or IP address that a
- * command acts on. The speaker is Berth's agent on each node. A `Snapshot` is the cluster's objects as read once, and
- * its `context` has the pools and allocated addresses as the controller would compute them.
  */
 
 import { vipsOfPool, vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
@@ -147,7 +143,10 @@ async function readClusterWithNode(api: KubeApi, node: string): Promise<Snapshot
   return cluster;
 }
 
-/** Annotates each Service to request its current addresses, so that it gets the same ones in another cluster. */
+/**
+ * Annotates each Service to request its current addresses, so that it gets the same ones in another cluster. Skips
+ * Services whose request for an address or a pool is unmet.
+ */
 export async function pinAddresses(session: WriteSession, allNamespaces: boolean, printLine: PrintLine): Promise<void> {
   const { api, namespace, dryRun } = session;
   const snapshot = await readCluster(api);

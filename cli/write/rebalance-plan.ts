@@ -32,7 +32,7 @@ interface Assignment {
 
 /**
  * Repeatedly takes an address from the fullest node that can give one to a node with at least two fewer. Each address
- * is moved at most once, straight to its final node.
+ * is moved at most once, straight to its final node. An address that was placed with `move` gets no special treatment.
  */
 export function planRebalance(snapshot: Snapshot): RebalancePlan {
   const assignments = listAssignments(snapshot);

@@ -1,8 +1,4 @@
-/**
- * Requests moves and drains by setting annotations, and waits for the result. The speakers (Berth's per-node pods) act
- * on the annotations. The node that announces an address is said to hold it, and is called its holder. A move passes
- * one address to a chosen node, and a drain passes all of a node's addresses to other nodes.
- */
+/** Requests moves and drains by setting annotations on which the speakers act, and waits for the result. */
 
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -34,8 +30,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export async function moveTo(session: WriteSession, { meta, address, holder }: VirtualIP, node: string): Promise<void> {
   const { api, sleep, dryRun } = session;
   const path = apiPath(API_VERSION, "virtualips", { name: meta.name });
-  // The epoch is a counter that rises with each change of holder. Including it makes the request apply only to the
-  // current holder, so it is carried out at most once.
+  // The epoch makes the request apply only to the current holder, so it is carried out at most once.
   const request = `${node}/${holder?.epoch}`;
   if (dryRun !== "none") return annotate(session, path, MOVE_TO_ANNOTATION, request);
   const hasMoved = async () => parseVirtualIP(await api.get(path))?.holder?.node === node;

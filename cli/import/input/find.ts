@@ -51,7 +51,6 @@ export type Source = SourceFile | SourceKustomization | SourceList | SkippedSour
 
 export interface FoundObject {
   readonly raw: JsonObject;
-  /** The file, the YAML document's number in it, the enclosing object's kind and name, and the field path. */
   readonly at: InputLocation;
 }
 
@@ -107,10 +106,6 @@ interface Search {
 const ENCRYPTED = /^ENC\[/;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
-/**
- * Adds errors (`problems`) and remarks for the user (`notes`) to `report`. The "" that this file passes to `addProblem`
- * means that the message quotes no offending value.
- */
 export function findConfig(
   product: string,
   sources: readonly Source[],

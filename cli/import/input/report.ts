@@ -1,6 +1,6 @@
 /**
- * Collects the messages of an import, which converts another load balancer's configuration into Berth's resources:
- * notes on how Berth behaves differently, and problems that prevent part of the conversion.
+ * Collects the messages of an import: notes on how Berth behaves differently, and problems that prevent part of the
+ * conversion.
  */
 import { joinWithLimit } from "../../../lib/model/text.ts";
 
@@ -44,7 +44,9 @@ export function addNote(report: Report, subject: string, text: string): void {
   report.notes.push({ about: subject, text });
 }
 
-/** `reason` is printed after the location and the value, and should end with the remedy. */
+/**
+ * `reason` is printed after the location and the value, and should end with the remedy. A `value` of "" is left out.
+ */
 export function addProblem(report: Report, at: InputLocation, value: string, reason: string): void {
   const truncated = value.length > MAX_VALUE_LENGTH ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value;
   const location = [at.file, `document ${at.document}`, at.object, at.path].filter((part) => part !== "").join(", ");

@@ -14,7 +14,6 @@ export interface ServiceRequests {
    */
   readonly ips?: string | undefined;
   readonly pool?: string | undefined;
-  /** Services with the same key may share an address. */
   readonly sharingKey?: string | undefined;
 }
 
@@ -68,7 +67,7 @@ export interface ServiceMigration {
   keptAddresses: readonly Ip[];
   /** The addresses that it cannot keep. */
   readonly lostAddresses: Ip[];
-  /** The value for the berth.dev/sharing-key annotation. Services with the same key may share an address. */
+  /** The value for the berth.dev/sharing-key annotation. */
   sharingKey: string | undefined;
 }
 

@@ -1,10 +1,6 @@
 /**
  * Converts the address and pool requests in another load balancer's annotations into Berth's annotations. A request
- * that cannot be converted gets a note for the user, headed by `noteSubject`, such as "Service shop/web".
- *
- * A `ServiceMigration` is one Service with the addresses that it keeps or loses in the move to Berth. `ServiceRules`
- * describes how the other load balancer reads a Service's annotations. A `PoolDraft` is one of its pools, under the
- * original `name`. A `NamedPool` also has `newName`, the name of the IPPool that it becomes.
+ * that cannot be converted gets a note.
  */
 import {
   IPS_ANNOTATION,
@@ -23,8 +19,7 @@ import type { AnnotationPatch, MigrationContext, ServiceMigration, ServiceRules 
 
 /**
  * Carries over a requested address only if the Service already uses it and can keep it, or has no address yet.
- * Requesting any other address would make Berth change the Service's address. `keptAddresses` and `lostAddresses` are
- * the current addresses that the Service can and cannot keep under Berth.
+ * Requesting any other address would make Berth change the Service's address.
  */
 export function convertAddressRequest(
   report: Report,
@@ -130,7 +125,10 @@ export function checkPatchedRequest(
   }
 }
 
-/** A namespace selector counts as a match, because the namespace's labels are not known here. So does a manifest without a namespace. */
+/**
+ * A namespace selector counts as a match, because the namespace's labels are not known here. So does a manifest without
+ * a namespace.
+ */
 function mayAllowNamespace({ namespaces = [], namespaceSelector }: PoolDraft, namespace: string): boolean {
   return (
     namespace === "" || namespaces.length === 0 || namespaceSelector !== undefined || namespaces.includes(namespace)

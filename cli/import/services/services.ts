@@ -1,10 +1,6 @@
 /**
  * Computes the patches that Services need before Berth's controller starts, so that each keeps the addresses that the
- * previous load balancer (the product) gave it.
- *
- * `ServiceRules` describes how the product selects Services and reads their annotations. A `ServiceMigration` divides
- * one Service's current addresses into those that it can keep and those that it will lose. Notes are messages to the
- * user.
+ * previous load balancer gave it.
  */
 import { isSubnetRouterAnycast } from "../../../controller/ipam/pools/pool-config.ts";
 import { isUnspecified, SHARING_ANNOTATION } from "../../../controller/ipam/rules/requests.ts";

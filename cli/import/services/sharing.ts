@@ -1,10 +1,6 @@
 /**
  * Works out which of the Services that currently share an address can continue to share it. Berth lets Services share
- * an address only if they have the same sharing key, the value of their berth.dev/sharing-key annotation.
- *
- * A `ServiceMigration` is one Service that is imported from another load balancer, with the addresses that it can keep.
- * Its `noteSubject` is how messages name it, such as "Service shop/web". `ServiceRules` describes how the other load
- * balancer reads a Service's annotations.
+ * an address only if they have the same sharing key.
  */
 import { commonPort, describeIncompatibility } from "../../../controller/ipam/rules/sharing.ts";
 import { formatIp, type Ip } from "../../../lib/address/ip.ts";
