@@ -11,6 +11,17 @@ interface ImportOptions {
   readonly recursive?: boolean;
 }
 
+const DETAILS = `
+In a Kustomize directory, the import reads the local files, bases and components
+that the Kustomization lists. It applies no patches and fetches nothing.
+
+Errors and a summary go to standard error, as do warnings if the output is
+redirected.
+
+The input limits are 128 MiB in total, 5 million lines and commas per YAML file,
+100 levels of nesting, 4 MiB of expanded YAML aliases, and YAML embedded in
+strings 4 levels deep.`;
+
 export function addImportCommand(program: Command, openSession: OpenSession): void {
   program
     .command("import")
@@ -25,6 +36,7 @@ export function addImportCommand(program: Command, openSession: OpenSession): vo
     .description(
       "Convert another load balancer's configuration to IPPools and BGPPeers, and print them for kubectl apply. Makes no changes",
     )
+    .addHelpText("after", DETAILS)
     .action(async (product: Product, files: readonly string[], { filename = [], recursive }: ImportOptions) => {
       const paths = [...filename, ...files];
       const sources =

@@ -1,4 +1,4 @@
-/** The limits on the input of an import, and the checks for nesting and aliases. docs/migrating.md states them. */
+/** The limits on the input of an import, and the checks for nesting and aliases. `import --help` states them. */
 import { EVENT_ID, type Event } from "js-yaml";
 
 const MIB = 1024 * 1024;
