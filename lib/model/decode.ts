@@ -39,18 +39,17 @@ export function texts(raw: Json | undefined): readonly string[] {
   return items(raw).filter((item) => typeof item === "string");
 }
 
+/** Like `texts`, for names that never contain white space. A YAML block scalar can add a trailing newline or space. */
+export function trimmedTexts(raw: Json | undefined): readonly string[] {
+  return texts(raw).map((text) => text.trim());
+}
+
 /** The string-valued entries of an object, such as labels or annotations. */
 export function textMap(raw: Json | undefined): Labels {
   const entries = Object.entries(fields(raw)).filter(
     (entry): entry is [string, string] => typeof entry[1] === "string",
   );
   return Object.fromEntries(entries);
-}
-
-/** Parses every item of a list. Returns undefined if any item is invalid. */
-export function parseAll<T>(raw: Json | undefined, parse: (item: Json) => T | undefined): readonly T[] | undefined {
-  const parsed = items(raw).map(parse);
-  return parsed.every((item) => item !== undefined) ? (parsed as readonly T[]) : undefined;
 }
 
 /** Parses the metadata of any object (Kubernetes API conventions, "Metadata"). Returns undefined if it has no name. */

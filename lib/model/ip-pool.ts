@@ -1,46 +1,93 @@
-import { type BgpRules, NO_LAYER2, parseBgpRules, usesLayer2 } from "./bgp/rules.ts";
+/** The IPPool custom resource. */
+import { BGP_FIELDS, NO_LAYER2, usesLayer2 } from "./bgp/rules.ts";
 import { parseConditions } from "./conditions.ts";
 import {
-  asBoolean,
   asInteger,
   asObject,
-  asText,
   fields,
   type Json,
   type JsonObject,
   nullBlockWarning,
   parseMeta,
   texts,
+  trimmedTexts,
 } from "./decode.ts";
+import * as field from "./field.ts";
 import type { Condition, ObjectMeta } from "./meta.ts";
-import { type L2Rules, type LabelSelector, parseL2Rules, parseLabelSelector } from "./selector.ts";
+import { L2_FIELDS, optionalSelector } from "./selector.ts";
 
 /**
- * The spec of an IPPool. Address ranges stay as text here: the controller validates them and reports each problem in
- * the pool's conditions.
+ * The fields that speakers need. The controller copies them into each VirtualIP, so that speakers need not read
+ * IPPools. Both CRDs must have them. Make a new one optional, because existing VirtualIPs lack it.
  */
-export interface IPPoolSpec {
-  readonly addresses: readonly string[];
-  readonly excluded: readonly string[];
-  /** If false, only Services that request this pool or one of its addresses get an address from it. */
-  readonly autoAssign: boolean;
-  /** Skips IPv4 addresses that end in .0 or .255, which some old equipment rejects. */
-  readonly avoidBuggyIPs: boolean;
-  /** 1 or more. Pools with lower values are tried first, and pools without a priority last. */
-  readonly priority: number | undefined;
-  readonly access: PoolAccess;
-  /** The maximum number of addresses per namespace; undefined for no limit. */
-  readonly quota: number | undefined;
-  readonly sharing: Sharing;
-  /** The nodes and interfaces on which the pool's addresses may be announced. NO_LAYER2 if it uses only BGP. */
-  readonly l2: L2Rules;
+export const INHERITED_FIELDS = {
+  /** NO_LAYER2 if the pool uses only BGP. */
+  l2: field.object(L2_FIELDS),
   /** Absent unless the pool uses BGP. */
-  readonly bgp?: BgpRules | undefined;
+  bgp: field.optionalObject(BGP_FIELDS),
+};
+export type InheritedSettings = field.Values<typeof INHERITED_FIELDS>;
+
+/** The two namespace rules are ORed. If neither is set, all namespaces are allowed. */
+const ACCESS_FIELDS = {
+  namespaces: field.plain(trimmedTexts),
+  namespaceSelector: optionalSelector,
+  /** ANDed with the namespace rules. */
+  serviceSelector: optionalSelector,
+};
+/** Which Services may get addresses from a pool. */
+export type PoolAccess = field.Values<typeof ACCESS_FIELDS>;
+
+const positiveInteger = field.plain((raw) => {
+  const value = asInteger(raw);
+  return value !== undefined && value >= 1 ? value : undefined;
+});
+
+/** The fields that reach the controller's allocator unchanged. */
+const SETTINGS_FIELDS = {
+  /** If false, only Services that request this pool or one of its addresses get an address from it. */
+  autoAssign: field.withDefault(field.boolean, true),
+  /** Pools with lower values are tried first, and pools without a priority last. */
+  priority: positiveInteger,
+  access: field.inline(ACCESS_FIELDS),
+  /** The maximum number of addresses per namespace; undefined for no limit. */
+  quota: positiveInteger,
+  /** Which Services may share an address. */
+  sharing: field.withDefault(field.oneOf("SameNamespace", "AcrossNamespaces"), "SameNamespace"),
+  ...INHERITED_FIELDS,
+};
+export type PoolSettings = field.Values<typeof SETTINGS_FIELDS>;
+export type Sharing = PoolSettings["sharing"];
+
+/** Address ranges stay as text here: the controller validates them and reports each problem in the pool's conditions. */
+const SPEC_FIELDS = {
+  addresses: field.plain(texts),
+  excluded: field.plain(texts),
+  /** Skips IPv4 addresses that end in .0 or .255, which some old equipment rejects. */
+  avoidBuggyIPs: field.withDefault(field.boolean, false),
+  ...SETTINGS_FIELDS,
+};
+export interface IPPoolSpec extends field.Values<typeof SPEC_FIELDS> {
   /** The unparsed spec, as it was applied. */
   readonly raw: JsonObject;
 }
 
-/** A parsed IPPool: its spec, metadata and status. */
+const integerOrZero = field.withDefault(field.integer, 0);
+
+/** Address counts are capped at 2^53 - 1, the largest integer that every JSON parser represents exactly. */
+export const POOL_STATUS_FIELDS = {
+  observedGeneration: integerOrZero,
+  /** spec.addresses joined into one string, because a kubectl column shows only the first item of a list. */
+  addresses: field.textOrEmpty,
+  totalIPv4: integerOrZero,
+  totalIPv6: integerOrZero,
+  assignedIPv4: integerOrZero,
+  assignedIPv6: integerOrZero,
+  availableIPv4: integerOrZero,
+  availableIPv6: integerOrZero,
+};
+export type IPPoolStatus = field.Values<typeof POOL_STATUS_FIELDS>;
+
 export interface IPPool extends IPPoolSpec {
   readonly meta: ObjectMeta;
   readonly status: IPPoolStatus;
@@ -52,72 +99,39 @@ export interface IPPool extends IPPoolSpec {
   readonly conditions: readonly Condition[];
 }
 
-/** Which Services may share an address. */
-export type Sharing = "SameNamespace" | "AcrossNamespaces";
+export function poolSettings(pool: PoolSettings): PoolSettings {
+  return field.pickFields(SETTINGS_FIELDS, pool);
+}
 
-/**
- * Which Services may get addresses from a pool. The two namespace rules are ORed. If neither is set, all namespaces are
- * allowed.
- */
-export interface PoolAccess {
-  readonly namespaces: readonly string[];
-  readonly namespaceSelector: LabelSelector | undefined;
-  /** ANDed with the namespace rules. */
-  readonly serviceSelector: LabelSelector | undefined;
+/** `source` is a pool or a VirtualIP. */
+export function inheritedSettings(source: InheritedSettings): InheritedSettings {
+  return field.pickFields(INHERITED_FIELDS, source);
 }
 
 /**
- * The status of an IPPool. Address counts are capped at 2^53 - 1, the largest integer that every JSON parser represents
- * exactly.
- */
-export interface IPPoolStatus {
-  readonly observedGeneration: number;
-  /** spec.addresses joined into one string, because a kubectl column shows only the first item of a list. */
-  readonly addresses: string;
-  readonly totalIPv4: number;
-  readonly totalIPv6: number;
-  readonly assignedIPv4: number;
-  readonly assignedIPv6: number;
-  readonly availableIPv4: number;
-  readonly availableIPv6: number;
-}
-
-/**
- * Parses an IPPool. Returns undefined only if it has no name or an invalid selector. Ignoring an invalid selector could
- * open the pool to any Service, so the whole pool is rejected. The current CRD schema does not admit invalid selectors.
+ * Returns undefined only if the pool has no name or an invalid selector. Ignoring an invalid selector could open the
+ * pool to any Service, so the whole pool is rejected. The current CRD schema does not admit invalid selectors.
  */
 export function parseIPPool(raw: Json): IPPool | undefined {
   const meta = parseMeta(raw);
   const spec = parseSpec(fields(fields(raw)["spec"]));
-  if (meta === undefined || spec === undefined) return undefined;
-  const status = fields(fields(raw)["status"]);
+  const rawStatus = fields(fields(raw)["status"]);
+  const status = field.parseFields(POOL_STATUS_FIELDS, rawStatus);
+  if (meta === undefined || spec === undefined || status === undefined) return undefined;
   return {
     ...spec,
     meta,
-    status: parseStatus(status),
-    lastValid: parseLastValid(status["lastValidSpec"]),
-    conditions: parseConditions(status["conditions"]),
+    status,
+    lastValid: parseLastValid(rawStatus["lastValidSpec"]),
+    conditions: parseConditions(rawStatus["conditions"]),
   };
 }
 
-function parseSpec(spec: JsonObject): IPPoolSpec | undefined {
-  const bgp = parseBgpRules(spec["bgp"]);
-  const l2 = bgp !== undefined && asObject(spec["l2"]) === undefined ? NO_LAYER2 : parseL2Rules(spec["l2"]);
-  const access = parsePoolAccess(spec);
-  if (l2 === undefined || access === undefined) return undefined;
-  return {
-    addresses: texts(spec["addresses"]),
-    excluded: texts(spec["excluded"]),
-    autoAssign: asBoolean(spec["autoAssign"]) ?? true,
-    avoidBuggyIPs: asBoolean(spec["avoidBuggyIPs"]) ?? false,
-    priority: asPositiveInteger(spec["priority"]),
-    access,
-    quota: asPositiveInteger(spec["quota"]),
-    sharing: spec["sharing"] === "AcrossNamespaces" ? "AcrossNamespaces" : "SameNamespace",
-    l2,
-    bgp,
-    raw: spec,
-  };
+function parseSpec(raw: JsonObject): IPPoolSpec | undefined {
+  const spec = field.parseFields(SPEC_FIELDS, raw);
+  if (spec === undefined) return undefined;
+  const isBgpOnly = spec.bgp !== undefined && asObject(raw["l2"]) === undefined;
+  return { ...spec, l2: isBgpOnly ? NO_LAYER2 : spec.l2, raw };
 }
 
 /**
@@ -129,37 +143,6 @@ function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   const spec = asObject(raw);
   const parsed = spec && parseSpec(spec);
   return parsed === undefined || parsed.addresses.length === 0 ? undefined : parsed;
-}
-
-function parsePoolAccess(spec: JsonObject): PoolAccess | undefined {
-  const namespaceSelector = parseOptional(spec["namespaceSelector"], parseLabelSelector);
-  const serviceSelector = parseOptional(spec["serviceSelector"], parseLabelSelector);
-  if (namespaceSelector === "unreadable" || serviceSelector === "unreadable") return undefined;
-  const namespaces = texts(spec["namespaces"]).map((name) => name.trim());
-  return { namespaces, namespaceSelector, serviceSelector };
-}
-
-function parseOptional<T>(raw: Json | undefined, parse: (raw: Json) => T | undefined): T | undefined | "unreadable" {
-  return raw === undefined || raw === null ? undefined : (parse(raw) ?? "unreadable");
-}
-
-function asPositiveInteger(raw: Json | undefined): number | undefined {
-  const value = asInteger(raw);
-  return value !== undefined && value >= 1 ? value : undefined;
-}
-
-function parseStatus(status: JsonObject): IPPoolStatus {
-  const count = (field: string) => asInteger(status[field]) ?? 0;
-  return {
-    observedGeneration: count("observedGeneration"),
-    addresses: asText(status["addresses"]) ?? "",
-    totalIPv4: count("totalIPv4"),
-    totalIPv6: count("totalIPv6"),
-    assignedIPv4: count("assignedIPv4"),
-    assignedIPv6: count("assignedIPv6"),
-    availableIPv4: count("availableIPv4"),
-    availableIPv6: count("availableIPv6"),
-  };
 }
 
 /** A part of a valid spec that probably does not do what its author meant. */

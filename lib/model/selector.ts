@@ -1,39 +1,45 @@
-import { asInteger, asText, fields, type Json, parseAll, textMap, texts } from "./decode.ts";
+/** Label selectors, and the `l2` block that IPPools and VirtualIPs share. */
+import { type Json, textMap, texts, trimmedTexts } from "./decode.ts";
+import * as field from "./field.ts";
 import type { Labels } from "./meta.ts";
 
-/**
- * The nodes and interfaces on which an address may be announced. This is the IPPool's `l2` block. It is copied into
- * each VirtualIP (the resource for one allocated address), so that the nodes need not read IPPools.
- */
-export interface L2Rules {
-  /** Names or globs (`eth*`). If empty, the interface whose connected subnet contains the address is used. */
-  readonly interfaces: readonly string[];
-  /** Selects Nodes by label, with equality and set-based terms. If absent, all nodes match. */
-  readonly nodeSelector: LabelSelector | undefined;
-  /** Which nodes are preferred. A node's preference is the sum of the weights of the entries that match it. */
-  readonly preferred: readonly PreferredNodes[];
-}
+const EXPRESSION_FIELDS = {
+  key: field.required(field.text),
+  operator: field.required(field.oneOf("In", "NotIn", "Exists", "DoesNotExist")),
+  values: field.omitEmpty(field.plain(texts)),
+};
+type Expression = field.Values<typeof EXPRESSION_FIELDS>;
 
-/**
- * Works like a pod's preferred node affinity: of two eligible nodes, the one with the larger sum of weights is
- * preferred.
- */
-export interface PreferredNodes {
+/** Speakers of different versions compare hashes of parsed selectors, so the order of these fields must not change. */
+const SELECTOR_FIELDS = {
+  matchLabels: field.omitEmpty(field.plain(textMap)),
+  matchExpressions: field.omitEmpty(field.list(field.object(EXPRESSION_FIELDS))),
+};
+/** A metav1.LabelSelector. */
+export type LabelSelector = field.Values<typeof SELECTOR_FIELDS>;
+
+/** An invalid selector makes the whole object invalid, because a guess could select the wrong nodes or Services. */
+export const optionalSelector = field.optional(field.object(SELECTOR_FIELDS));
+
+/** Works like a pod's preferred node affinity. */
+const PREFERRED_FIELDS = {
   /** 1 to 100. */
-  readonly weight: number;
-  readonly selector: LabelSelector;
-}
+  weight: field.required(field.integer),
+  /** Required, because an absent selector would prefer every node. */
+  selector: field.required(optionalSelector),
+};
+export type PreferredNodes = field.Values<typeof PREFERRED_FIELDS>;
 
-export interface LabelSelector {
-  readonly matchLabels: Labels;
-  readonly matchExpressions: readonly {
-    readonly key: string;
-    readonly operator: "In" | "NotIn" | "Exists" | "DoesNotExist";
-    readonly values: readonly string[];
-  }[];
-}
-
-type Expression = LabelSelector["matchExpressions"][number];
+export const L2_FIELDS = {
+  /** Names or globs (`eth*`). If empty, the interface whose connected subnet contains the address is used. */
+  interfaces: field.omitEmpty(field.plain(trimmedTexts)),
+  /** If absent, all nodes match. */
+  nodeSelector: optionalSelector,
+  /** Of two eligible nodes, the one with the larger sum of the weights of its matching entries is preferred. */
+  preferred: field.omitEmpty(field.list(field.object(PREFERRED_FIELDS))),
+};
+/** The nodes and interfaces on which an address may be announced. */
+export type L2Rules = field.Values<typeof L2_FIELDS>;
 
 /**
  * Whether the labels satisfy the selector (Kubernetes, "Labels and Selectors"). An absent or empty selector matches
@@ -67,78 +73,25 @@ function matchesExpression(expression: Expression, labels: Labels): boolean {
   }
 }
 
-/** Parses a metav1.LabelSelector. Returns undefined if an expression has an unknown operator or no key. */
-export function parseLabelSelector(raw: Json): LabelSelector | undefined {
-  const selector = fields(raw);
-  const matchExpressions = parseAll(selector["matchExpressions"], parseExpression);
-  return matchExpressions && { matchLabels: textMap(selector["matchLabels"]), matchExpressions };
-}
-
-function parseExpression(raw: Json): Expression | undefined {
-  const expression = fields(raw);
-  const key = asText(expression["key"]);
-  const operator = asText(expression["operator"]);
-  if (key === undefined || !isOperator(operator)) return undefined;
-  return { key, operator, values: texts(expression["values"]) };
-}
-
-function isOperator(text: string | undefined): text is Expression["operator"] {
-  return text === "In" || text === "NotIn" || text === "Exists" || text === "DoesNotExist";
-}
-
-/**
- * Parses the `l2` block of an IPPool or VirtualIP. Returns undefined if a selector is invalid, because a guess could
- * announce the address on the wrong nodes.
- */
-export function parseL2Rules(raw: Json | undefined): L2Rules | undefined {
-  const l2 = fields(raw);
-  // A YAML block scalar can add a trailing newline or space. Interface names never contain white space.
-  const interfaces = texts(l2["interfaces"]).map((name) => name.trim());
-  const preferred = parseAll(l2["preferred"], parsePreferred);
-  const rawSelector = l2["nodeSelector"];
-  if (preferred === undefined) return undefined;
-  if (rawSelector === undefined || rawSelector === null) return { interfaces, nodeSelector: undefined, preferred };
-  const nodeSelector = parseLabelSelector(rawSelector);
-  return nodeSelector && { interfaces, nodeSelector, preferred };
-}
-
-/** An entry without a selector is invalid: it would prefer every node. */
-function parsePreferred(raw: Json): PreferredNodes | undefined {
-  const entry = fields(raw);
-  const weight = asInteger(entry["weight"]);
-  const rawSelector = entry["selector"];
-  if (weight === undefined || rawSelector === undefined || rawSelector === null) return undefined;
-  const selector = parseLabelSelector(rawSelector);
-  return selector && { weight, selector };
-}
-
 /** The sum of the weights of all entries whose selector matches the labels; 0 if none does. */
 export function preferenceScore(preferred: readonly PreferredNodes[], labels: Labels): number {
   return preferred.reduce((sum, { weight, selector }) => sum + (matchesSelector(selector, labels) ? weight : 0), 0);
 }
 
-/** Serialises the `l2` block. Empty parts are omitted, so that equal rules give equal JSON. */
-export function l2RulesJson(l2: L2Rules): Json {
-  const { interfaces, nodeSelector, preferred } = l2;
-  return {
-    ...(interfaces.length > 0 ? { interfaces } : {}),
-    ...(nodeSelector === undefined ? {} : { nodeSelector: labelSelectorJson(nodeSelector) }),
-    ...(preferred.length > 0
-      ? { preferred: preferred.map(({ weight, selector }) => ({ weight, selector: labelSelectorJson(selector) })) }
-      : {}),
-  };
+/** Returns undefined if an expression has an unknown operator or no key. */
+export function parseLabelSelector(raw: Json): LabelSelector | undefined {
+  return field.parseFields(SELECTOR_FIELDS, raw);
 }
 
 export function labelSelectorJson(selector: LabelSelector): Json {
-  const { matchLabels, matchExpressions } = selector;
-  return {
-    ...(Object.keys(matchLabels).length > 0 ? { matchLabels } : {}),
-    ...(matchExpressions.length > 0
-      ? {
-          matchExpressions: matchExpressions.map(({ key, operator, values }) =>
-            values.length > 0 ? { key, operator, values } : { key, operator },
-          ),
-        }
-      : {}),
-  };
+  return field.fieldsJson(SELECTOR_FIELDS, selector);
+}
+
+/** Returns undefined if a selector is invalid. */
+export function parseL2Rules(raw: Json | undefined): L2Rules | undefined {
+  return field.parseFields(L2_FIELDS, raw);
+}
+
+export function l2RulesJson(l2: L2Rules): Json {
+  return field.fieldsJson(L2_FIELDS, l2);
 }

@@ -1,9 +1,10 @@
+/** The VirtualIP custom resource. The controller writes its spec, and the speakers elect its holder. */
 import { formatMac, parseMac } from "../address/mac.ts";
-import { type BgpRules, bgpRulesJson, parseBgpRules } from "./bgp/rules.ts";
 import { parseConditions } from "./conditions.ts";
-import { asBoolean, asInteger, asText, fields, items, type Json, parseAll, parseMeta, texts } from "./decode.ts";
-import { API_VERSION, type Condition, type ObjectMeta, type PortProtocol } from "./meta.ts";
-import { type L2Rules, l2RulesJson, parseL2Rules } from "./selector.ts";
+import { asText, fields, type Json, parseMeta, texts } from "./decode.ts";
+import * as field from "./field.ts";
+import { INHERITED_FIELDS } from "./ip-pool.ts";
+import { API_VERSION, type Condition, type ObjectMeta } from "./meta.ts";
 
 export type ExternalTrafficPolicy = "Cluster" | "Local";
 
@@ -24,141 +25,131 @@ export const MOVE_TO_ANNOTATION = "berth.dev/move-to";
 export const SOURCE_RANGES_MAX = 256;
 const PREVIOUS_HOLDERS_MAX = 14;
 
-export interface VirtualIPService {
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string;
-  readonly externalTrafficPolicy: ExternalTrafficPolicy;
-  readonly ports: readonly { readonly name: string; readonly protocol: PortProtocol; readonly port: number }[];
+const PORT_FIELDS = {
+  name: field.omitEmpty(field.textOrEmpty),
+  protocol: field.required(field.oneOf("TCP", "UDP", "SCTP")),
+  port: field.required(field.integer),
+};
+
+const SERVICE_FIELDS = {
+  namespace: field.required(field.text),
+  name: field.required(field.text),
+  uid: field.required(field.text),
+  externalTrafficPolicy: field.withDefault(field.oneOf("Cluster", "Local"), "Cluster"),
+  ports: field.list(field.object(PORT_FIELDS)),
   /**
    * The value of the Service's `berth.dev/renumber` annotation when it got this address; absent or "" if it had none. A
    * new value on the Service requests a different address.
    */
-  readonly renumber?: string | undefined;
+  renumber: field.omitEmpty(field.text),
   /** The Service's `loadBalancerSourceRanges`, at most SOURCE_RANGES_MAX of them. Absent if it has none. */
-  readonly sourceRanges?: readonly string[] | undefined;
-}
+  sourceRanges: field.nonEmpty(field.plain(texts)),
+};
+export type VirtualIPService = field.Values<typeof SERVICE_FIELDS>;
 
-/** Why and for how long an address is kept out of allocation after a host outside the cluster was found using it. */
-export interface Quarantine {
+const QUARANTINE_FIELDS = {
   /** In RFC 3339 format. */
-  readonly until: string;
+  until: field.required(field.text),
   /** How many times in a row the address has been quarantined. */
-  readonly times: number;
-  /** The MAC of the host that uses the address. */
-  readonly mac: string;
-}
+  times: field.withDefault(field.integer, 1),
+  /** The foreign host's MAC. */
+  mac: field.textOrEmpty,
+};
+/** Why and for how long an address is kept out of allocation after a foreign host was found using it. */
+export type Quarantine = field.Values<typeof QUARANTINE_FIELDS>;
 
-/**
- * The holder record (`status.holder`). The holder is the node elected to announce the address by ARP or NDP. The record
- * is changed only by compare-and-set.
- */
-export interface Holder {
-  /** Node name; "" if the last holder gave up the address and no node has taken it over. */
-  readonly node: string;
-  /**
-   * The ID of the speaker process (Berth's agent on the node) that won the election. A rolling update does not change
-   * this field, although a new process then announces the address. Each node has a Lease that names its current
-   * process.
-   */
-  readonly instance: string;
-  /** A counter that rises with each change of the record. */
-  readonly epoch: number;
-  /** When the node became the holder, in RFC 3339 format. Informational only. */
-  readonly since: string;
-  readonly interface: string;
-  /**
-   * The MAC of `interface`, as six lower-case hex pairs. An invalid MAC is parsed as "", so that other nodes send no
-   * failure detection probes to it.
-   */
-  readonly mac: string;
-  /**
-   * During a hand-over (a planned move), the previous holder; otherwise "". That node keeps announcing until it sees
-   * the new holder's announcement, for at most one second.
-   */
-  readonly from: string;
-  /** Why the holder last changed, such as "first-holder" or "holder-unreachable". */
-  readonly reason: string;
-  /** Earlier holders that may still have open connections, newest first. Written only with --keep-connections. */
-  readonly previous?: readonly PreviousHolder[] | undefined;
-}
-
-export type PreviousHolder = {
-  readonly node: string;
-  /** When forwarding to the node ends, by that node's own clock, in RFC 3339 format. */
-  readonly until: string;
+/** A quarantine without an end is read as none. */
+const optionalQuarantine: field.Field<Quarantine | undefined> = {
+  parse: (raw) => field.parseFields(QUARANTINE_FIELDS, raw),
+  toJson: (quarantine) => field.fieldsJson(QUARANTINE_FIELDS, quarantine),
 };
 
-/** The custom resource for one allocated address. The controller writes its spec, and the nodes elect its holder. */
-export interface VirtualIP {
-  readonly meta: ObjectMeta;
+/** The fields of the spec that do not come from the pool. */
+export const ALLOCATION_FIELDS = {
   /** In canonical form. The object's name is derived from it. */
-  readonly address: string;
-  readonly pool: string;
-  readonly services: readonly VirtualIPService[];
-  /** The nodes and interfaces that may announce the address, copied from the pool. */
-  readonly l2: L2Rules;
-  /** The routers to which the address is announced, copied from the pool. Absent unless the pool uses BGP. */
-  readonly bgp?: BgpRules | undefined;
-  /**
-   * The value of the `berth.dev/sharing-key` annotation, which Services must have in common to share an address. Absent
-   * or "" if the address is exclusive to one Service.
-   */
-  readonly sharingKey?: string | undefined;
-  /**
-   * Set while the address is quarantined because a host outside the cluster uses it. Such a VirtualIP has no Services.
-   */
-  readonly quarantine?: Quarantine | undefined;
+  address: field.required(field.text),
+  pool: field.textOrEmpty,
+  /** The Services as one string for a kubectl column (see `usedByText`). Absent if a user removed the field. */
+  usedBy: field.text,
+  services: field.list(field.object(SERVICE_FIELDS)),
+  /** The Services' `berth.dev/sharing-key` annotation. Absent or "" if the address is exclusive to one Service. */
+  sharingKey: field.omitEmpty(field.text),
+  /** A quarantined VirtualIP has no Services. */
+  quarantine: optionalQuarantine,
   /**
    * True if a Service had the address before this object was created, from a deleted VirtualIP or from another load
    * balancer. Clients may then be using the address even before this VirtualIP has a holder.
    */
-  readonly inUseBefore?: boolean | undefined;
-  /** The Services as one string for a kubectl column (see `usedByText`). Absent if a user removed the field. */
-  readonly usedBy?: string | undefined;
+  inUseBefore: field.omitEmpty(field.plain((raw): boolean | undefined => (raw === true ? true : undefined))),
+};
+const SPEC_FIELDS = { ...ALLOCATION_FIELDS, ...INHERITED_FIELDS };
+export type VirtualIPSpec = field.Values<typeof SPEC_FIELDS>;
+
+const PREVIOUS_HOLDER_FIELDS = {
+  node: field.textOrEmpty,
+  /** When forwarding to the node ends, by that node's own clock, in RFC 3339 format. */
+  until: field.textOrEmpty,
+};
+export type PreviousHolder = field.Values<typeof PREVIOUS_HOLDER_FIELDS>;
+
+/** `node` and `epoch` are required, because the compare-and-set depends on both. */
+export const HOLDER_FIELDS = {
+  /** Node name; "" if the last holder gave up the address and no node has taken it over. */
+  node: field.required(field.text),
+  /**
+   * The ID of the speaker process that won the election. A rolling update does not change this field, although a new
+   * process then announces the address. The node's Lease names its current process.
+   */
+  instance: field.textOrEmpty,
+  /** A counter that rises with each change of the record. */
+  epoch: field.required(field.integer),
+  /** When the node became the holder, in RFC 3339 format. Informational only. */
+  since: field.textOrEmpty,
+  interface: field.textOrEmpty,
+  /**
+   * The MAC of `interface`, as six lower-case hex pairs. An invalid MAC is parsed as "", so that other nodes send no
+   * failure detection probes to it.
+   */
+  mac: field.plain((raw) => {
+    const mac = parseMac(asText(raw) ?? "");
+    return mac.ok ? formatMac(mac.value) : "";
+  }),
+  /**
+   * During a hand-over, the previous holder; otherwise "". That node keeps announcing until it sees the new holder's
+   * announcement, for at most one second.
+   */
+  from: field.textOrEmpty,
+  /** Why the holder last changed, such as "first-holder" or "holder-unreachable". */
+  reason: field.textOrEmpty,
+  /** Earlier holders that may still have open connections, newest first. Written only with --keep-connections. */
+  previous: field.nonEmpty(field.list(field.object(PREVIOUS_HOLDER_FIELDS))),
+};
+/** The holder record (`status.holder`), which is changed only by compare-and-set. */
+export type Holder = field.Values<typeof HOLDER_FIELDS>;
+
+const optionalHolder = field.optional(field.object(HOLDER_FIELDS));
+
+export interface VirtualIP extends VirtualIPSpec {
+  readonly meta: ObjectMeta;
   readonly holder: Holder | undefined;
   /** `status.bgp.nodes`: the nodes that announce a route, as text for display. Absent if there are none. */
   readonly bgpNodes?: string | undefined;
   readonly conditions: readonly Condition[];
 }
 
-/** The part of a VirtualIP that the controller writes. */
-export type VirtualIPSpec = Pick<
-  VirtualIP,
-  "address" | "pool" | "services" | "l2" | "bgp" | "sharingKey" | "quarantine" | "inUseBefore"
->;
-
 /**
- * Parses a VirtualIP. Returns undefined if a required part is missing. Nothing is guessed, because the object decides
- * which node announces the address.
+ * Returns undefined if a required part is missing. Nothing is guessed, because the object decides which node announces
+ * the address.
  */
 export function parseVirtualIP(raw: Json): VirtualIP | undefined {
   const meta = parseMeta(raw);
-  const spec = fields(fields(raw)["spec"]);
+  const spec = field.parseFields(SPEC_FIELDS, fields(raw)["spec"]);
   const status = fields(fields(raw)["status"]);
-  const address = asText(spec["address"]);
-  const services = parseAll(spec["services"], parseService);
-  const l2 = parseL2Rules(spec["l2"]);
-  if (meta === undefined || address === undefined || services === undefined || l2 === undefined) return undefined;
-  const rawHolder = status["holder"] ?? undefined;
-  const holder = rawHolder === undefined ? undefined : parseHolder(rawHolder);
-  if (rawHolder !== undefined && holder === undefined) return undefined;
-  const pool = asText(spec["pool"]) ?? "";
-  const sharingKey = asText(spec["sharingKey"]);
-  const vip = { meta, address, pool, services, l2, holder, conditions: parseConditions(status["conditions"]) };
-  const quarantine = parseQuarantine(spec["quarantine"]);
-  const usedBy = asText(spec["usedBy"]);
-  const bgp = parseBgpRules(spec["bgp"]);
+  const holder = optionalHolder.parse(status["holder"]);
+  if (meta === undefined || spec === undefined || holder === field.INVALID) return undefined;
+  const conditions = parseConditions(status["conditions"]);
   const bgpNodes = asText(fields(status["bgp"])["nodes"]);
-  return {
-    ...vip,
-    ...(bgp === undefined ? {} : { bgp }),
-    ...(bgpNodes === undefined ? {} : { bgpNodes }),
-    ...(usedBy === undefined ? {} : { usedBy }),
-    ...(asBoolean(spec["inUseBefore"]) === true ? { inUseBefore: true } : {}),
-    ...(sharingKey === undefined ? {} : { sharingKey }),
-    ...(quarantine === undefined ? {} : { quarantine }),
-  };
+  return { meta, ...spec, holder, conditions, ...(bgpNodes !== undefined && { bgpNodes }) };
 }
 
 /** The node that the current holder is requested to hand over to; "" if there is no request for the current epoch. */
@@ -188,64 +179,6 @@ export function nextPreviousHolders(
     .slice(0, PREVIOUS_HOLDERS_MAX);
 }
 
-function parseQuarantine(raw: Json | undefined): Quarantine | undefined {
-  const { until, times, mac } = fields(raw);
-  const text = asText(until);
-  return text === undefined ? undefined : { until: text, times: asInteger(times) ?? 1, mac: asText(mac) ?? "" };
-}
-
-function parseService(raw: Json): VirtualIPService | undefined {
-  const service = fields(raw);
-  const namespace = asText(service["namespace"]);
-  const name = asText(service["name"]);
-  const uid = asText(service["uid"]);
-  const ports = parseAll(service["ports"], parsePort);
-  if (namespace === undefined || name === undefined || uid === undefined || ports === undefined) return undefined;
-  const externalTrafficPolicy = asText(service["externalTrafficPolicy"]) === "Local" ? "Local" : "Cluster";
-  const renumber = asText(service["renumber"]);
-  const sourceRanges = texts(service["sourceRanges"]);
-  const entry = {
-    namespace,
-    name,
-    uid,
-    externalTrafficPolicy,
-    ports,
-    ...(sourceRanges.length > 0 && { sourceRanges }),
-  } as const;
-  return renumber === undefined ? entry : { ...entry, renumber };
-}
-
-function parsePort(raw: Json): VirtualIPService["ports"][number] | undefined {
-  const { name, protocol, port } = fields(raw);
-  const number = asInteger(port);
-  if (number === undefined || !(protocol === "TCP" || protocol === "UDP" || protocol === "SCTP")) return undefined;
-  return { name: asText(name) ?? "", protocol, port: number };
-}
-
-/** Parses `status.holder`. Returns undefined without a node or an epoch, since the compare-and-set depends on both. */
-export function parseHolder(raw: Json): Holder | undefined {
-  const holder = fields(raw);
-  const node = asText(holder["node"]);
-  const epoch = asInteger(holder["epoch"]);
-  if (node === undefined || epoch === undefined) return undefined;
-  const text = (field: string) => asText(holder[field]) ?? "";
-  const mac = parseMac(text("mac"));
-  const previous = items(holder["previous"])
-    .map(fields)
-    .map((entry) => ({ node: asText(entry["node"]) ?? "", until: asText(entry["until"]) ?? "" }));
-  return {
-    node,
-    instance: text("instance"),
-    epoch,
-    since: text("since"),
-    interface: text("interface"),
-    mac: mac.ok ? formatMac(mac.value) : "",
-    from: text("from"),
-    reason: text("reason"),
-    ...(previous.length > 0 && { previous }),
-  };
-}
-
 export function holderJson(holder: Holder): Json {
   return { ...holder };
 }
@@ -265,27 +198,7 @@ export function virtualIPJson(name: string, spec: VirtualIPSpec): Json {
  * would keep labels that were removed from `l2.nodeSelector`.
  */
 export function virtualIPSpecJson(spec: VirtualIPSpec): Json {
-  return {
-    address: spec.address,
-    pool: spec.pool,
-    usedBy: usedByText(spec.services),
-    services: spec.services.map((service) => ({
-      namespace: service.namespace,
-      name: service.name,
-      uid: service.uid,
-      externalTrafficPolicy: service.externalTrafficPolicy,
-      ports: service.ports.map(({ name, protocol, port }) =>
-        name === "" ? { protocol, port } : { name, protocol, port },
-      ),
-      ...((service.renumber ?? "") === "" ? {} : { renumber: service.renumber }),
-      ...(service.sourceRanges === undefined ? {} : { sourceRanges: service.sourceRanges }),
-    })),
-    ...((spec.sharingKey ?? "") === "" ? {} : { sharingKey: spec.sharingKey }),
-    ...(spec.quarantine === undefined ? {} : { quarantine: { ...spec.quarantine } }),
-    ...(spec.inUseBefore === true ? { inUseBefore: true } : {}),
-    l2: l2RulesJson(spec.l2),
-    ...(spec.bgp === undefined ? {} : { bgp: bgpRulesJson(spec.bgp) }),
-  };
+  return field.fieldsJson(SPEC_FIELDS, { ...spec, usedBy: usedByText(spec.services) });
 }
 
 /** Joins the Services into one string, because a kubectl column shows only the first item of a list. */

@@ -5,7 +5,10 @@
 import type { KubeApi } from "../kube/api.ts";
 import { KubeError } from "../kube/errors.ts";
 import { fields, items, type Json } from "../model/decode.ts";
+import { POOL_STATUS_FIELDS } from "../model/ip-pool.ts";
 import { API_VERSION } from "../model/meta.ts";
+import { L2_FIELDS } from "../model/selector.ts";
+import { ALLOCATION_FIELDS, HOLDER_FIELDS } from "../model/virtual-ip.ts";
 
 export interface RequiredCrd {
   readonly kind: string;
@@ -15,23 +18,18 @@ export interface RequiredCrd {
 }
 
 /**
- * The custom resource for one allocated address. Only the presence of the fields is checked. The less obvious ones:
- * - `usedBy`: the address's Services as one string, for a kubectl column.
- * - `sharingKey`: the annotation value that lets several Services share the address.
- * - `quarantine`: set while the address is withheld because a host outside the cluster uses it.
- * - `inUseBefore`: a Service already had the address when the object was created.
- * - `l2`: which nodes and interfaces may announce the address, and which nodes are preferred.
- * - `holder`: the node that announces it. `instance` is the ID of Berth's process there, `epoch` counts the changes of
- *   holder, and `from` is the previous holder during a planned move.
+ * Only the presence of the fields is checked. Berth must still start with the CRDs of an earlier release, so the fields
+ * of optional features are left out. The optional blocks that a VirtualIP inherits need no check, because a pool with
+ * an equally old CRD cannot have them.
  */
 export const VIRTUAL_IP_CRD: RequiredCrd = {
   kind: "VirtualIP",
   plural: "virtualips",
   fields: {
-    spec: ["address", "pool", "usedBy", "services", "sharingKey", "quarantine", "inUseBefore", "l2"],
-    "spec.l2": ["interfaces", "nodeSelector", "preferred"],
+    spec: [...Object.keys(ALLOCATION_FIELDS), "l2"],
+    "spec.l2": Object.keys(L2_FIELDS),
     status: ["holder", "conditions"],
-    "status.holder": ["node", "instance", "epoch", "since", "interface", "mac", "reason", "from"],
+    "status.holder": Object.keys(HOLDER_FIELDS).filter((name) => name !== "previous"),
   },
 };
 
@@ -44,15 +42,7 @@ export const VIRTUAL_IP_CRD_FOR_NFTABLES: RequiredCrd = {
 export const IP_POOL_CRD: RequiredCrd = {
   kind: "IPPool",
   plural: "ippools",
-  fields: {
-    status: [
-      "observedGeneration",
-      "addresses",
-      "lastValidSpec",
-      "conditions",
-      ...["total", "assigned", "available"].flatMap((count) => [`${count}IPv4`, `${count}IPv6`]),
-    ],
-  },
+  fields: { status: [...Object.keys(POOL_STATUS_FIELDS), "lastValidSpec", "conditions"] },
 };
 
 const SCHEMA_PREFIX = "dev.berth.v1alpha1.";

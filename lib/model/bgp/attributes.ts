@@ -1,14 +1,20 @@
 /** The path attributes that users can set on a route. */
 import { fail, ok, type Result } from "../../runtime/result.ts";
+import { trimmedTexts } from "../decode.ts";
+import * as field from "../field.ts";
 
-export interface RouteAttributes {
+/** A list of names in which absent and empty mean different things. */
+export const optionalNames = field.plain((raw) => (Array.isArray(raw) ? trimmedTexts(raw) : undefined));
+
+export const ATTRIBUTE_FIELDS = {
   /** As the user wrote them. See `parseCommunity`. */
-  readonly communities?: readonly string[] | undefined;
-  readonly localPreference?: number | undefined;
-  readonly med?: number | undefined;
+  communities: optionalNames,
+  localPreference: field.integer,
+  med: field.integer,
   /** Additional copies of the local AS number in the AS path. */
-  readonly prepend?: number | undefined;
-}
+  prepend: field.integer,
+};
+export type RouteAttributes = field.Values<typeof ATTRIBUTE_FIELDS>;
 
 /** RFC 1997, RFC 3765, RFC 7999 and RFC 8326. "local-as" is what several routers call no-export-subconfed. */
 const WELL_KNOWN: ReadonlyMap<string, string> = new Map([
@@ -36,8 +42,8 @@ export function parseCommunity(text: string): Result<readonly number[]> {
 /** The attributes of a prefix that two rules announce: all communities, and the higher of each other value. */
 export function mergeAttributes(left: RouteAttributes, right: RouteAttributes): RouteAttributes {
   if (left === right || JSON.stringify(left) === JSON.stringify(right)) return left;
-  const higher = (field: "localPreference" | "med" | "prepend") =>
-    (left[field] ?? -1) > (right[field] ?? -1) ? left[field] : right[field];
+  const higher = (name: "localPreference" | "med" | "prepend") =>
+    (left[name] ?? -1) > (right[name] ?? -1) ? left[name] : right[name];
   return {
     communities: [...new Set([...(left.communities ?? []), ...(right.communities ?? [])])].sort(),
     localPreference: higher("localPreference"),

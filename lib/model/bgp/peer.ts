@@ -1,93 +1,106 @@
 /** The BGPPeer custom resource: a router to which the nodes announce the addresses of BGP pools. */
 import { parseConditions } from "../conditions.ts";
-import { asInteger, asObject, asText, fields, items, type Json, parseMeta, texts } from "../decode.ts";
+import { fields, type Json, parseMeta, texts, trimmedTexts } from "../decode.ts";
+import * as field from "../field.ts";
 import type { Condition, ObjectMeta } from "../meta.ts";
-import { type LabelSelector, parseLabelSelector } from "../selector.ts";
-
-export interface BGPPeer {
-  readonly meta: ObjectMeta;
-  /** The router's AS number. If it equals `localAsn`, the session is iBGP. */
-  readonly asn: number;
-  readonly localAsn: number;
-  /** The router's IP addresses. If empty, each node peers with its default gateways. */
-  readonly addresses: readonly string[];
-  /** For an unnumbered peer: the interface on which each node finds the router. `addresses` is then empty. */
-  readonly interfaceName: string | undefined;
-  /** The interface whose address is the source of the sessions. */
-  readonly sourceInterface: string | undefined;
-  /** The name of the Secret, in Berth's namespace, whose key "password" is the TCP MD5 password. */
-  readonly passwordSecret: string | undefined;
-  /** Undefined if the nodes do not run BFD with the router. */
-  readonly bfd: BfdTimers | undefined;
-  readonly port: number;
-  /** The nodes that open sessions. Undefined selects all. */
-  readonly nodeSelector: LabelSelector | undefined;
-  readonly holdSeconds: number;
-  /** How long the router keeps a node's routes while its speaker restarts (RFC 4724). 0 disables graceful restart. */
-  readonly restartSeconds: number;
-  /** From the status: the nodes that have an established session, sorted by name. */
-  readonly connectedNodes: readonly ConnectedNode[];
-  /** From the status. Undefined unless that node has sessions with this BGPPeer. */
-  readonly reset: ResetTurn | undefined;
-  readonly conditions: readonly Condition[];
-}
+import { optionalSelector } from "../selector.ts";
 
 /** The reason of the Ready condition while a node's sessions have not come back after an edit. */
 export const RESET_FAILED = "ResetFailed";
 
-/** The node that other nodes wait for before they interrupt their sessions. */
-export interface ResetTurn {
-  readonly node: string;
-  /** The `BgpReport.resetRequest` that is granted. Absent once the node is reconnecting. */
-  readonly request?: number | undefined;
-}
+const BFD_FIELDS = {
+  intervalMs: field.withDefault(field.integer, 300),
+  multiplier: field.withDefault(field.integer, 3),
+};
+export type BfdTimers = field.Values<typeof BFD_FIELDS>;
 
-export interface BfdTimers {
-  readonly intervalMs: number;
-  readonly multiplier: number;
-}
+const SPEC_FIELDS = {
+  /** The router's AS number. If it equals `localAsn`, the session is iBGP. */
+  asn: field.required(field.integer),
+  localAsn: field.named("localASN", field.withDefault(field.integer, 64_512)),
+  /** The router's IP addresses. If empty, each node peers with its default gateways. */
+  addresses: field.plain(trimmedTexts),
+  /** For an unnumbered peer: the interface on which each node finds the router. `addresses` is then empty. */
+  interfaceName: field.named("interface", field.text),
+  /** The interface whose address is the source of the sessions. */
+  sourceInterface: field.text,
+  /** The name of the Secret, in Berth's namespace, whose key "password" is the TCP MD5 password. */
+  passwordSecret: field.text,
+  /** Undefined if the nodes do not run BFD with the router. */
+  bfd: field.optionalObject(BFD_FIELDS),
+  port: field.withDefault(field.integer, 179),
+  /** The nodes that open sessions. Undefined selects all. */
+  nodeSelector: optionalSelector,
+  holdSeconds: field.withDefault(field.integer, 9),
+  /** How long the router keeps a node's routes while its speaker restarts (RFC 4724). 0 disables graceful restart. */
+  restartSeconds: field.withDefault(field.integer, 15),
+};
 
-export interface ConnectedNode {
-  readonly name: string;
+const CONNECTED_NODE_FIELDS = {
+  name: field.textOrEmpty,
   /** See `BgpReport.rank`. */
-  readonly rank: number;
+  rank: field.withDefault(field.integer, 0),
   /** See `BgpReport.selectors`. */
-  readonly selectors?: readonly string[];
+  selectors: field.plain((raw) => (raw ? texts(raw) : undefined)),
+};
+export type ConnectedNode = field.Values<typeof CONNECTED_NODE_FIELDS>;
+
+const RESET_TURN_FIELDS = {
+  node: field.textOrEmpty,
+  /** The `BgpReport.resetRequest` that is granted. Absent once the node is reconnecting. */
+  request: field.integer,
+};
+/** The node that other nodes wait for before they interrupt their sessions. */
+export type ResetTurn = field.Values<typeof RESET_TURN_FIELDS>;
+
+/** The parts of the status that speakers act on. */
+const COORDINATION_FIELDS = {
+  /** The nodes that have an established session, sorted by name. */
+  connectedNodes: field.list(field.object(CONNECTED_NODE_FIELDS)),
+  /** Undefined unless that node has sessions with this BGPPeer. */
+  reset: field.optionalObject(RESET_TURN_FIELDS),
+};
+
+const NODE_SESSION_FIELDS = {
+  node: field.textOrEmpty,
+  address: field.textOrEmpty,
+  reason: field.textOrEmpty,
+  message: field.textOrEmpty,
+};
+export type NodeSession = field.Values<typeof NODE_SESSION_FIELDS>;
+
+/** The parts of the status that are for users. Speakers do not keep them in memory. */
+const SUMMARY_FIELDS = {
+  observedGeneration: field.withDefault(field.integer, -1),
+  addresses: field.textOrEmpty,
+  /** Established and total, as in "2/3". */
+  sessions: field.textOrEmpty,
+  /** The same for BFD; "" if the BGPPeer does not use it. */
+  bfd: field.textOrEmpty,
+  downSessions: field.list(field.object(NODE_SESSION_FIELDS)),
+};
+
+export interface BGPPeer extends field.Values<typeof SPEC_FIELDS>, field.Values<typeof COORDINATION_FIELDS> {
+  readonly meta: ObjectMeta;
+  readonly conditions: readonly Condition[];
+}
+
+export interface PeerWithStatus extends BGPPeer {
+  readonly status: field.Values<typeof SUMMARY_FIELDS>;
 }
 
 /** Returns undefined without a name or an AS number, or with an invalid selector. The CRD admits none of these. */
 export function parseBGPPeer(raw: Json): BGPPeer | undefined {
   const meta = parseMeta(raw);
-  const spec = fields(fields(raw)["spec"]);
+  const spec = field.parseFields(SPEC_FIELDS, fields(raw)["spec"]);
   const status = fields(fields(raw)["status"]);
-  const asn = asInteger(spec["asn"]);
-  const bfd = asObject(spec["bfd"]);
-  const reset = asObject(status["reset"]);
-  const rawSelector = spec["nodeSelector"] ?? undefined;
-  const nodeSelector = rawSelector === undefined ? undefined : parseLabelSelector(rawSelector);
-  if (meta === undefined || asn === undefined || (rawSelector !== undefined && nodeSelector === undefined))
-    return undefined;
-  return {
-    meta,
-    asn,
-    localAsn: asInteger(spec["localASN"]) ?? 64_512,
-    addresses: texts(spec["addresses"]).map((address) => address.trim()),
-    interfaceName: asText(spec["interface"]),
-    sourceInterface: asText(spec["sourceInterface"]),
-    passwordSecret: asText(spec["passwordSecret"]),
-    bfd: bfd && { intervalMs: asInteger(bfd["intervalMs"]) ?? 300, multiplier: asInteger(bfd["multiplier"]) ?? 3 },
-    port: asInteger(spec["port"]) ?? 179,
-    nodeSelector,
-    holdSeconds: asInteger(spec["holdSeconds"]) ?? 9,
-    restartSeconds: asInteger(spec["restartSeconds"]) ?? 15,
-    connectedNodes: items(status["connectedNodes"])
-      .map(fields)
-      .map(({ name, rank, selectors }) => ({
-        name: asText(name) ?? "",
-        rank: asInteger(rank) ?? 0,
-        ...(selectors ? { selectors: texts(selectors) } : {}),
-      })),
-    reset: reset && { node: asText(reset["node"]) ?? "", request: asInteger(reset["request"]) },
-    conditions: parseConditions(status["conditions"]),
-  };
+  const coordination = field.parseFields(COORDINATION_FIELDS, status);
+  if (meta === undefined || spec === undefined || coordination === undefined) return undefined;
+  return { meta, ...spec, ...coordination, conditions: parseConditions(status["conditions"]) };
+}
+
+export function parsePeerWithStatus(raw: Json): PeerWithStatus | undefined {
+  const peer = parseBGPPeer(raw);
+  const status = field.parseFields(SUMMARY_FIELDS, fields(raw)["status"]);
+  return peer && status && { ...peer, status };
 }

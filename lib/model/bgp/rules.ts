@@ -1,74 +1,38 @@
-/** The `bgp` block of an IPPool. The controller copies it into each VirtualIP, so that the nodes need not read IPPools. */
-import type { Family } from "../../address/ip.ts";
-import { asInteger, asObject, fields, items, type Json, texts } from "../decode.ts";
+/** The `bgp` block that IPPools and VirtualIPs share. */
+import type { Json } from "../decode.ts";
+import * as field from "../field.ts";
 import { type L2Rules, type LabelSelector, labelSelectorJson, parseLabelSelector } from "../selector.ts";
-import type { RouteAttributes } from "./attributes.ts";
+import { ATTRIBUTE_FIELDS, optionalNames } from "./attributes.ts";
 
-export interface BgpRules {
-  /** The BGPPeers that get the routes. Undefined means all. With an empty list, Berth only allocates the addresses. */
-  readonly peers: readonly string[] | undefined;
-  /** Absent or not empty. Read it through `routeRules`. */
-  readonly routes?: readonly RouteRule[] | undefined;
-}
+/** The CRD admits no invalid selector. If there is one anyway, it selects no node. */
+const routeNodeSelector: field.Field<LabelSelector | undefined> = {
+  parse: (raw) => (raw ? (parseLabelSelector(raw) ?? NO_LAYER2.nodeSelector) : undefined),
+  toJson: labelSelectorJson,
+};
 
-/** One entry of `bgp.routes`. */
-export interface RouteRule {
+const ROUTE_FIELDS = {
   /** Narrows `BgpRules.peers`. */
-  readonly peers?: readonly string[] | undefined;
-  readonly nodeSelector?: LabelSelector | undefined;
-  /** The length of the aggregate. Without one, the address gets a host route. */
-  readonly prefixLength?: Readonly<Record<Family, number | undefined>> | undefined;
-  readonly attributes: RouteAttributes;
-}
+  peers: optionalNames,
+  nodeSelector: routeNodeSelector,
+  /** The length of the aggregate, by IP family. Without one, the address gets a host route. */
+  prefixLength: field.optionalObject({ 4: field.named("ipv4", field.integer), 6: field.named("ipv6", field.integer) }),
+  attributes: field.inline(ATTRIBUTE_FIELDS),
+};
+/** One entry of `bgp.routes`. */
+export type RouteRule = field.Values<typeof ROUTE_FIELDS>;
+
+export const BGP_FIELDS = {
+  /** The BGPPeers that get the routes. Undefined means all. With an empty list, Berth only allocates the addresses. */
+  peers: optionalNames,
+  /** Read it through `routeRules`. */
+  routes: field.nonEmpty(field.list(field.object(ROUTE_FIELDS))),
+};
+export type BgpRules = field.Values<typeof BGP_FIELDS>;
 
 const DEFAULT_ROUTES: readonly RouteRule[] = [{ attributes: {} }];
 
-/** Returns undefined if the block is absent, which means that the addresses are not announced by BGP. */
-export function parseBgpRules(raw: Json | undefined): BgpRules | undefined {
-  const bgp = asObject(raw);
-  if (bgp === undefined) return undefined;
-  const routes = items(bgp["routes"]).map(parseRouteRule);
-  return { peers: optionalTexts(bgp["peers"]), ...(routes.length === 0 ? {} : { routes }) };
-}
-
-function parseRouteRule(raw: Json): RouteRule {
-  const { peers, nodeSelector, prefixLength, communities, localPreference, med, prepend } = fields(raw);
-  const lengths = asObject(prefixLength);
-  return {
-    peers: optionalTexts(peers),
-    // The CRD admits no invalid selector. If there is one anyway, it must not select every node.
-    nodeSelector: nodeSelector ? (parseLabelSelector(nodeSelector) ?? NO_LAYER2.nodeSelector) : undefined,
-    prefixLength: lengths && { 4: asInteger(lengths["ipv4"]), 6: asInteger(lengths["ipv6"]) },
-    attributes: {
-      communities: optionalTexts(communities),
-      localPreference: asInteger(localPreference),
-      med: asInteger(med),
-      prepend: asInteger(prepend),
-    },
-  };
-}
-
-function optionalTexts(raw: Json | undefined): readonly string[] | undefined {
-  return Array.isArray(raw) ? texts(raw).map((text) => text.trim()) : undefined;
-}
-
-/** Absent fields are omitted, so that equal rules give equal JSON. */
-export function bgpRulesJson({ peers, routes }: BgpRules): Json {
-  return withoutUndefined({
-    peers,
-    routes: routes?.map(({ peers, nodeSelector, prefixLength, attributes }) =>
-      withoutUndefined({
-        peers,
-        nodeSelector: nodeSelector && labelSelectorJson(nodeSelector),
-        prefixLength: prefixLength && withoutUndefined({ ipv4: prefixLength[4], ipv6: prefixLength[6] }),
-        ...attributes,
-      }),
-    ),
-  });
-}
-
-function withoutUndefined(object: Readonly<Record<string, Json | undefined>>): Json {
-  return Object.fromEntries(Object.entries(object).filter((entry): entry is [string, Json] => entry[1] !== undefined));
+export function bgpRulesJson(rules: BgpRules): Json {
+  return field.fieldsJson(BGP_FIELDS, rules);
 }
 
 /** The rules that give routes to the BGPPeer with this name. */

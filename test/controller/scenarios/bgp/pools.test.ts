@@ -53,7 +53,7 @@ test.each<readonly [string, (cluster: TestCluster) => void]>([
   await cluster.run();
   cluster.restart();
   await cluster.run();
-  expect(cluster.vips()).toMatchObject([{ address: ADDRESS, bgp: { peers: undefined }, l2: NO_LAYER2 }]);
+  expect(cluster.vips()).toEqual([expect.objectContaining({ address: ADDRESS, bgp: {}, l2: NO_LAYER2 })]);
 });
 
 test("an address is reused as soon as the last node has withdrawn it", async () => {
@@ -65,7 +65,7 @@ test("an address is reused as soon as the last node has withdrawn it", async () 
   await cluster.run(15);
   cluster.restart();
   await cluster.run(15);
-  expect(cluster.vips()).toMatchObject([{ services: [], bgp: { peers: undefined }, l2: NO_LAYER2 }]);
+  expect(cluster.vips()).toEqual([expect.objectContaining({ services: [], bgp: {}, l2: NO_LAYER2 })]);
   cluster.report("n2");
   await cluster.settle(0);
   expect(cluster.addresses("next")).toEqual([ADDRESS]);
