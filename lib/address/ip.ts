@@ -76,10 +76,7 @@ export function ipFromBytes(bytes: Uint8Array): Ip {
   return { family: bytes.length === 4 ? 4 : 6, value };
 }
 
-/**
- * Returns the name of the VirtualIP (Berth's custom resource for one allocated address): the dotted quad, or for IPv6
- * all 32 digits in eight groups joined by "-".
- */
+/** The name of the address's VirtualIP: the dotted quad, or for IPv6 all 32 digits in eight groups joined by "-". */
 export function virtualIpName(ip: Ip): string {
   if (ip.family === 4) return formatIp(ip);
   return (ip.value.toString(16).padStart(32, "0").match(/.{4}/g) ?? []).join("-");

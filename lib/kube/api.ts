@@ -28,7 +28,7 @@ export interface KubeApi {
   /** Opens a watch. `onEnd` is called exactly once, and no event follows it. */
   watch(path: string, query: Readonly<Record<string, string>>, handlers: WatchHandlers): WatchHandle;
   /**
-   * Closes every connection, including watches. The controller and the node agents call it when a renewal of their
+   * Closes every connection, including watches. The controller and the speakers call it when a renewal of their
    * Lease gets no response. The connection that the renewal used may have died silently, and so may all the others.
    */
   closeConnections(): void;

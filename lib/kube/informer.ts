@@ -1,7 +1,6 @@
 /**
  * Implements Informer on top of the reflector, a pure list-and-watch state machine. The informer feeds inputs to the
- * reflector, executes the actions ("effects") that it returns, and caches the parsed objects. A "delivery" is a list
- * page or a watch event that the reflector passes on to the cache.
+ * reflector, executes its effects, and caches the parsed objects.
  */
 import { asText, fields, items, type Json } from "../model/decode.ts";
 import type { Clock } from "../runtime/clock.ts";
@@ -171,7 +170,6 @@ class ReflectorInformer<T> implements Informer<T> {
     this.#inbox.enqueue({
       type: "list-failed",
       request,
-      /** "refused" stands for an error response from the API server, not for a refused connection. */
       failure: { kind: "refused", retryAfterMs: UNAVAILABLE_RETRY_MS },
     });
     if (this.#synced) return;
@@ -220,7 +218,6 @@ class ReflectorInformer<T> implements Informer<T> {
       this.#log.warn({ key }, "Failed to decode object, keeping its last valid version");
     }
     const isListComplete = delivery.type === "page" && delivery.last;
-    // `rolledBack`: the list's resourceVersion went backwards, as it does when etcd is restored from a backup.
     if (isListComplete && delivery.rolledBack) {
       this.#log.warn({}, "API server state was rolled back, relisted all objects");
     }

@@ -1,7 +1,4 @@
-/**
- * The types of the reflector, the pure list-and-watch state machine in lib/kube/reflector.ts. Each step takes the state
- * and one input, and returns the new state and the effects: actions that the caller must execute.
- */
+/** The state, inputs and effects of the list-and-watch state machine in reflector.ts. */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
 import { isNoResponse, KubeError } from "./errors.ts";
@@ -77,7 +74,7 @@ export interface ReflectorFailure {
     | "too-long"
     /** 429, or any error response with a retry delay. */
     | "throttled"
-    /** Any other error, such as 403, 500 or an unknown event type. */
+    /** Any other error response, such as 403, 500 or an unknown event type. Not a refused connection. */
     | "refused";
   readonly retryAfterMs: number | undefined;
 }

@@ -1,15 +1,14 @@
 /**
  * Keeps a copy of one API collection up to date by listing it and then watching from that version (Kubernetes API
- * concepts, "Efficient detection of changes"). This is a pure state machine: each step returns the actions to take
- * ("effects"), and lib/kube/informer.ts executes them.
+ * concepts, "Efficient detection of changes"). This is a pure state machine, whose effects informer.ts executes.
  *
  *     stopped ──start──▶ listing ──last page──▶ watching ──end, error, idle──▶ waiting ──▶ watching or listing
  *
  * Lists specify no resourceVersion, which makes them consistent reads. With resourceVersion "0", an API server could
- * reply from a cache that lags arbitrarily far behind. A speaker (Berth's agent on each node) could then read that
- * another node owns its address, and stop announcing it for no reason. Consistent lists are cheap on recent clusters:
- * the API server's watch cache serves the first page since Kubernetes 1.31, and the other pages since 1.34. On older
- * clusters, the lists of every starting speaker are read from etcd.
+ * reply from a cache that lags arbitrarily far behind. A speaker could then read that another node holds its address,
+ * and stop announcing it for no reason. Consistent lists are cheap on recent clusters: the API server's watch cache
+ * serves the first page since Kubernetes 1.31, and the other pages since 1.34. On older clusters, the lists of every
+ * starting speaker are read from etcd.
  *
  * The informer of @kubernetes/client-node would be less code to maintain. But it stops when a connection is reset,
  * skips events that it cannot parse, and does not detect that etcd was restored from a backup. Each of these would
@@ -148,7 +147,6 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
  * heap.
  */
 function onListed(state: ReflectorState, phase: Listing, input: Listed, now: number): ReflectorStep {
-  // `versionOnly` marks the one-item list of `startVersionCheck`, whose items are not delivered.
   if (phase.versionOnly) {
     return indicatesEtcdRestore(input.resourceVersion, state.resourceVersion)
       ? startList(state, true, now)
@@ -180,7 +178,6 @@ function onListFailed(state: ReflectorState, phase: Listing, failure: ReflectorF
   if (failure.kind === "expired" && phase.continueToken !== "") {
     return prependEffects([{ type: "restarted", reason: "expired", delayMs: 0 }], startList(state, false, now));
   }
-  // "too-long" means that the response exceeded the size limit.
   if (failure.kind === "too-long" && (state.pageSize > 1 || !phase.paged)) {
     const pageSize = Math.ceil(state.pageSize / PAGE_SIZE_DIVISOR);
     return prependEffects(
@@ -188,7 +185,7 @@ function onListFailed(state: ReflectorState, phase: Listing, failure: ReflectorF
       startList({ ...state, pageSize }, true, now),
     );
   }
-  return backOff({ ...state, lastListWasFast: false }, "list", restartReason(failure), failure, now);
+  return backOff({ ...state, lastListWasFast: false }, "list", failure.kind, failure, now);
 }
 
 function onEvent(state: ReflectorState, phase: Watching, input: WatchEvent, now: number): ReflectorStep {
@@ -240,9 +237,8 @@ function onWatchFailed(state: ReflectorState, failure: ReflectorFailure, now: nu
     const effects: ReflectorEffect[] = [{ type: "restarted", reason: "expired", delayMs: 0 }];
     return prependEffects(effects, startList({ ...state, failures: state.failures + 1, expired: true }, true, now));
   }
-  // "refused" is an error response with no more specific kind, such as 403 or 500. It is not a refused connection.
   const isStuck = failure.kind === "refused" && state.failures + 1 >= REJECTIONS_BEFORE_RELIST;
-  return backOff(state, isStuck ? "list" : "watch", restartReason(failure), failure, now);
+  return backOff(state, isStuck ? "list" : "watch", failure.kind, failure, now);
 }
 
 /** Lists again because the caller asked for it. If the server has sent a Retry-After, the list waits until then. */
@@ -333,10 +329,6 @@ function backOff(
   const phase: ReflectorPhase = { type: "waiting", untilMs: now + delayMs, next, isServerRequested };
   const waiting = { ...state, phase, failures: state.failures + 1, random: drawn.next };
   return toStep(waiting, [{ type: "restarted", reason, delayMs }]);
-}
-
-function restartReason(failure: ReflectorFailure): ReflectorReason {
-  return failure.kind;
 }
 
 function closeWatchEffects(phase: ReflectorPhase): readonly ReflectorEffect[] {

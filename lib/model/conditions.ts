@@ -41,14 +41,13 @@ export function findCondition(conditions: readonly Condition[], type: string): C
 }
 
 /**
- * Whether a condition of a VirtualIP (the resource for one allocated address) reports a problem that keeps clients from
- * the address, and so also deserves a Kubernetes Event:
+ * Whether a condition of a VirtualIP reports a problem that keeps clients from the address, and so deserves an event:
  * - `Announced=False`: no node replies to ARP or NDP for the address.
  * - `Conflict=True`: another host replies for it.
  * - `Unreachable=True`: it is announced, but a node's kernel drops or diverts client traffic.
  *
- * If a host outside the cluster uses the address, both `Conflict=True` and `Announced=False` with reason AddressInUse
- * are set. Only `Conflict` counts, so that there is one Event.
+ * If a foreign host uses the address, both `Conflict=True` and `Announced=False` with reason AddressInUse are set. Only
+ * `Conflict` counts, so that there is one event.
  */
 export function isProblemCondition({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
   if (type === "Announced") return status === "False" && reason !== "AddressInUse";

@@ -25,7 +25,6 @@ export interface Condition {
   readonly observedGeneration: number | undefined;
 }
 
-export const GROUP = "berth.dev";
 export const API_VERSION = "berth.dev/v1alpha1";
 /** The `spec.loadBalancerClass` that selects Berth. */
 export const LB_CLASS = "berth.dev/l2";
@@ -38,7 +37,7 @@ export const FIELD_MANAGER = "berth-controller";
  * Service that had an address.
  *
  * The controller needs no finalizer to release an address safely. It clears the Service's status, waits until no node
- * replies to ARP or NDP for the address, and only then deletes the VirtualIP, the custom resource that reserves it.
+ * replies to ARP or NDP for the address, and only then deletes the VirtualIP.
  */
 export const SERVICE_FINALIZER = "service.kubernetes.io/load-balancer-cleanup";
 export const VIRTUAL_IP_FINALIZER = "berth.dev/held";

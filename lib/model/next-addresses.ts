@@ -1,7 +1,7 @@
 /**
- * The annotation on the controller's Lease that lists the addresses it will allocate next. Speakers (Berth's agents on
- * the nodes) probe these addresses with ARP or NDP, so that an address that another host already uses is found before a
- * Service gets it. The list is written with the regular Lease renewal, so it costs no extra requests.
+ * The annotation on the controller's Lease that lists the addresses it will allocate next. Speakers probe them with
+ * ARP or NDP, to find a foreign host on an address before a Service gets it. The list is written with the regular Lease
+ * renewal, so it costs no extra requests.
  */
 import { formatRange, type IpRange, parseRange } from "../address/range.ts";
 import { asText, fields, items, parseJson, texts } from "./decode.ts";

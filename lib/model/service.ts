@@ -140,6 +140,5 @@ export interface ServiceCidr {
 
 export function parseServiceCidr(raw: Json): ServiceCidr | undefined {
   const meta = parseMeta(raw);
-  // `fields` reads a JSON value as an object, and `texts` as a list of strings.
   return meta && { name: meta.name, cidrs: texts(fields(fields(raw)["spec"])["cidrs"]) };
 }

@@ -1,7 +1,6 @@
 /**
- * The format of the annotation `berth.dev/interfaces`. Each speaker (Berth's agent on a node, which announces Service
- * addresses by ARP and NDP) sets it on its own Lease, to describe its node's interfaces to the other nodes and the
- * controller. An "older speaker" is one that runs an earlier version of Berth.
+ * The format of the annotation `berth.dev/interfaces`. Each speaker sets it on its own Lease, to describe its node's
+ * interfaces to the other nodes and the controller.
  */
 import { formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";

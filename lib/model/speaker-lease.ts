@@ -1,8 +1,7 @@
 /**
- * The format of a speaker's heartbeat Lease (coordination.k8s.io/v1). A speaker is Berth's agent on a node, which
- * announces Service addresses (virtual IPs) by ARP and NDP. Each node has one Lease, named `berth-speaker-<node>`. It
- * names the speaker process (the "instance") that is active on the node, and its annotations publish the node info that
- * other nodes need. An "older speaker" is one that runs an earlier version of Berth.
+ * The format of a speaker's heartbeat Lease (coordination.k8s.io/v1). Each node has one, named `berth-speaker-<node>`.
+ * It names the speaker process (the "instance") that is active on the node, and its annotations publish the node info
+ * that other nodes need.
  *
  * The Lease's timestamps are not used to decide expiry. Each observer measures the age of a Lease on its own clock,
  * from the moment it saw the last renewal.
@@ -85,7 +84,7 @@ const KERNEL_ANSWERS_MAX = 1_000;
  */
 export const FOREIGN_HOSTS_MAX = 256;
 
-/** Unallocated addresses that are in use by foreign hosts (hosts outside the cluster), with the MACs of those hosts. */
+/** Unallocated addresses that are in use by foreign hosts, with the MACs of those hosts. */
 export interface ForeignHosts {
   /**
    * The instance ID of the speaker process that found them. If the Lease now names another process, the entries are
@@ -318,7 +317,7 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
 /** The unparsed network annotations of a speaker's Lease. The Lease changes every few seconds, but these rarely do. */
 export interface RawNodeNetworks extends Renewal {
   readonly node: string;
-  /** The Lease's, in RFC 3339 format. */
+  /** When the Lease was created, in RFC 3339 format. */
   readonly creationTimestamp: string;
   readonly interfacesJson: string;
   /** The foreign hosts that the Lease's current process reports; "" if it reports none. */

@@ -1,6 +1,6 @@
 /**
- * The flags shared by the controller and the speaker (Berth's agent on each node), each also available as an
- * environment variable, and parsers for flag values.
+ * The flags shared by the controller and the speaker, each also available as an environment variable, and parsers for
+ * flag values.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { LOG_LEVELS, type LogLevel } from "./log.ts";

@@ -1,10 +1,10 @@
 /**
  * The server and the client for the socket on which a program answers its Kubernetes startup probe.
  *
- * The speaker (Berth's DaemonSet) uses the host network. During a rolling update its old and new pod share the node's
- * TCP ports, so the old pod could answer an HTTP probe that is meant for the new one. The probe therefore uses an
- * abstract Unix socket (unix(7)) named after the pod. Unlike a marker file, the socket needs no volume and disappears
- * with the process, so a restarted container cannot pass the probe merely because the previous one did.
+ * The speaker uses the host network. During a rolling update its old and new pod share the node's TCP ports, so the old
+ * pod could answer an HTTP probe that is meant for the new one. The probe therefore uses an abstract Unix socket
+ * (unix(7)) named after the pod. Unlike a marker file, the socket needs no volume and disappears with the process, so a
+ * restarted container cannot pass the probe merely because the previous one did.
  */
 import { once } from "node:events";
 import { createServer, get, type Server } from "node:http";

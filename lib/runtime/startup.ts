@@ -1,7 +1,7 @@
 /**
- * The startup sequence of the controller and the speaker (Berth's agent on each node). In a rolling update, the new pod
- * starts while the old pod still runs. The startup probe passes only after the last step, so a pod that cannot work
- * never replaces one that does.
+ * The startup sequence of the controller and the speaker. In a rolling update, the new pod starts while the old pod
+ * still runs. The startup probe passes only after the last step, so a pod that cannot work never replaces one that
+ * does.
  */
 import { BerthError } from "./errors.ts";
 import type { Logger } from "./log.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { parsePeerWithStatus } from "../../controller/bgp/peer-status.ts";
 import { fields } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
-import { API_VERSION, GROUP } from "../../lib/model/meta.ts";
+import { API_VERSION } from "../../lib/model/meta.ts";
 import { holderJson, parseVirtualIP, usedByText, virtualIPJson } from "../../lib/model/virtual-ip.ts";
 import { peerCases, poolCases, scenarios, virtualIpCases } from "../e2e/crds.cases.ts";
 import {
@@ -67,7 +67,7 @@ describe("CRDs and model", () => {
     { crd: peer, kind: "BGPPeer", short: "bgpp" },
   ])("$kind has the expected names and a status subresource", ({ crd, kind, short }) => {
     expect(`${crd.spec.group}/${crd.spec.versions[0]?.name}`).toBe(API_VERSION);
-    expect(crd.metadata.name).toBe(`${crd.spec.names.plural}.${GROUP}`);
+    expect(crd.metadata.name).toBe(`${crd.spec.names.plural}.${crd.spec.group}`);
     expect(crd.spec.scope).toBe("Cluster");
     expect(crd.spec.names.kind).toBe(kind);
     expect(crd.spec.names.shortNames).toEqual([short]);
@@ -205,9 +205,9 @@ describe("CRDs and model", () => {
   });
 
   test("no rule compares addresses with ==, because Kubernetes 1.31 cannot bound its cost and rejects the CRD", () => {
-    const refused = ["cidr(self) == cidr(self).masked()", "ip(a.replace('-', ':')) == ip(b.c)", "x && ip(a) != y"];
+    const rejected = ["cidr(self) == cidr(self).masked()", "ip(a.replace('-', ':')) == ip(b.c)", "x && ip(a) != y"];
     const accepted = ["ip(a.split('-')[0]).family() == ip(b).family()", "ip(a) in [ip(b)]", "self.size() == 1"];
-    expect([...refused, ...accepted].filter(comparesAddresses)).toEqual(refused);
+    expect([...rejected, ...accepted].filter(comparesAddresses)).toEqual(rejected);
     const rules = [pool, vip, peer].flatMap((crd) => rulesOf(schemaOf(crd)));
     expect(rules.length).toBeGreaterThan(10);
     expect(rules.filter(comparesAddresses)).toEqual([]);

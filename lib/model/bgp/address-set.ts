@@ -5,7 +5,7 @@
 import { compareIps, formatIp, type Ip } from "../../address/ip.ts";
 import { type IpRange, parseRange } from "../../address/range.ts";
 
-/** Maps each `blockOf` to the union of its addresses' `bitOf`. */
+/** Maps each block's key (`blockOf`) to a bitmap with one bit (`bitOf`) for each of its addresses in the set. */
 export type AddressSet = ReadonlyMap<bigint, bigint>;
 
 /** With this many IPv6 items, the text takes 175 KB of an object's 256 KB of annotations at the very most. */
@@ -16,8 +16,9 @@ const BLOCKS_MAX = 4_096;
 const RANGES_PER_BLOCK_MAX = 2;
 const BITS = Array.from({ length: 256 }, (_, index) => 1n << BigInt(index));
 
-/** The address without its last byte, followed by one bit for the family. */
+/** The key of the address's block: the address without its last byte, followed by one bit for the family. */
 export const blockOf = ({ family, value }: Ip): bigint => ((value >> 8n) << 1n) | (family === 6 ? 1n : 0n);
+/** The address's bit in its block's bitmap. The last byte gives its position. */
 export const bitOf = ({ value }: Ip): bigint => BITS[Number(value & 0xffn)] ?? 0n;
 const firstOf = (block: bigint): Ip => ({ family: block & 1n ? 6 : 4, value: (block >> 1n) << 8n });
 

@@ -88,7 +88,7 @@ describe("rejects invalid text", () => {
 });
 
 describe("isUsable", () => {
-  const REFUSED = [
+  const REJECTED = [
     ["0.0.0.0", "unspecified"],
     ["0.1.2.3", "unspecified"],
     ["127.0.0.1", "loopback"],
@@ -103,7 +103,7 @@ describe("isUsable", () => {
     ["febf:ffff::", "link-local"],
     ["ff02::1", "multicast"],
   ] as const;
-  test.each(REFUSED)("%s is %s", (text, name) => {
+  test.each(REJECTED)("%s is %s", (text, name) => {
     expect(checkUsable(ip(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
   });
 

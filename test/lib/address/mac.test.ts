@@ -13,7 +13,7 @@ test("converts a MAC between text and bytes", () => {
 });
 
 test.each(["", "02:00:5e:10:ab", "02:00:5e:10:ab:ff:00", "02-00-5e-10-ab-ff", "2:0:5e:10:ab:ff", "02:00:5e:10:ab:fg"])(
-  "%j is refused",
+  "%j is rejected",
   (text) => {
     expect(parseMac(text).ok).toBe(false);
   },

@@ -30,7 +30,7 @@ test.each(RANGES)("$text", ({ text, is, size }) => {
   expect(rangeSize(range(text))).toBe(size);
 });
 
-const REFUSED = [
+const REJECTED = [
   ["10.0.0.200/24", "use 10.0.0.0/24 for the whole network or 10.0.0.200/32"],
   ["fd99::1/64", "use fd99::/64 for the whole network or fd99::1/128"],
   ["10.0.0.250-260", '"10.0.0.260" is not an IP address: use a range such as'],
@@ -49,7 +49,7 @@ const REFUSED = [
   ["lan", "not an IP"],
 ] as const;
 
-test.each(REFUSED)("%j is refused: %s", (text, reason) => {
+test.each(REJECTED)("%j is rejected: %s", (text, reason) => {
   expect(parseRange(text)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
 
@@ -98,7 +98,7 @@ test.each([
   ["::ffff:10.0.0.0/120", "v4-mapped"],
   ["fe00::/8", "link-local"],
   ["ff00::/8", "multicast"],
-])("%s is refused: %s", (text, name) => {
+])("%s is rejected: %s", (text, name) => {
   expect(checkUsableRange(range(text))).toEqual({ ok: false, reason: expect.stringContaining(name) });
 });
 

@@ -50,7 +50,7 @@ const status = (code: number, reason: string, details = {}) => ({
   status: "Failure",
   code,
   reason,
-  message: `said ${reason}`,
+  message: `message for ${reason}`,
   details,
 });
 
@@ -133,7 +133,7 @@ describe("requests", () => {
       code: expected,
       status: code,
       reason,
-      message: `said ${reason}`,
+      message: `message for ${reason}`,
       retryAfterMs: code === 429 ? 7000 : 2000,
     });
   });
@@ -231,8 +231,8 @@ describe("watch", () => {
   test("reports the server's message and Retry-After when rejected", async () => {
     const refusal = status(429, "TooManyRequests");
     const { api } = await start((_, response) => json(response, 429, refusal, { "retry-after": "3" }));
-    const said = { message: "said TooManyRequests", reason: "TooManyRequests", retryAfterMs: 3000 };
-    expect(await watch(api).ended).toMatchObject({ code: "api-refused", status: 429, ...said });
+    const details = { message: "message for TooManyRequests", reason: "TooManyRequests", retryAfterMs: 3000 };
+    expect(await watch(api).ended).toMatchObject({ code: "api-refused", status: 429, ...details });
   });
 
   test("delivers the same events however the stream is chunked", async () => {

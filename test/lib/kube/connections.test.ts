@@ -92,8 +92,8 @@ describe("TLS", () => {
   test("connects only to a server with a trusted CA", async () => {
     const one = await server(good, certificate("old-server"));
     expect(await client(one, {}, { caFile: fixture("old-ca.pem") }).get("/a")).toEqual({ good: true });
-    const stranger = client(one, {}, { caFile: fixture("new-ca.pem") });
-    await expect(stranger.get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
+    const otherCaClient = client(one, {}, { caFile: fixture("new-ca.pem") });
+    await expect(otherCaClient.get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
     const trusting = client(one, {}, { caFile: fixture("new-ca.pem"), skipTLSVerify: true });
     expect(await trusting.get("/a")).toEqual({ good: true });
     const named = client(one, {}, { caFile: fixture("old-ca.pem"), tlsServerName: "another.example" });

@@ -10,21 +10,21 @@ import { FakeApi, FakeTime } from "./fakes.ts";
 
 let api: FakeApi;
 let time: FakeTime;
-let told: string[];
+let notified: string[];
 let informer: Informer<string>;
 
 beforeEach(() => {
   api = new FakeApi();
   time = new FakeTime();
-  told = [];
+  notified = [];
   informer = createInformer<string>(
     api,
     {
       path: "/api/v1/widgets",
       query: { labelSelector: "a=b" },
       parse: (raw) => asText(fields(raw)["colour"]),
-      onChange: (key) => told.push(key),
-      onSynced: () => told.push(`synced ${informer.synced}`),
+      onChange: (key) => notified.push(key),
+      onSynced: () => notified.push(`synced ${informer.synced}`),
     },
     { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time },
   );
@@ -44,7 +44,7 @@ const watch = () => {
 async function synced(...items: Json[]): Promise<void> {
   informer.start();
   await api.last.answer(listOf("10", ...items));
-  told.length = 0;
+  notified.length = 0;
 }
 
 async function relistAs(resourceVersion: string, ...items: Json[]): Promise<void> {
@@ -63,7 +63,7 @@ describe("the informer", () => {
     await api.last.answer(
       listOf("10", widget("b", "2", "blue"), widget("a", "1", "red"), widget("c", "3", "green", "")),
     );
-    expect(told).toEqual(["c", "ns/a", "ns/b", "synced true"]);
+    expect(notified).toEqual(["c", "ns/a", "ns/b", "synced true"]);
     expect(informer.list()).toEqual(["green", "red", "blue"]);
     expect(informer.get("ns/a")).toBe("red");
     expect(watch().query).toMatchObject({ labelSelector: "a=b", resourceVersion: "10", allowWatchBookmarks: "true" });
@@ -87,7 +87,7 @@ describe("the informer", () => {
     onEvent("MODIFIED", widget("a", "12", "grey"));
     expect(informer.list()).toEqual(["grey", "blue"]);
     onEvent("DELETED", widget("b", "13", "blue"));
-    expect([informer.list(), told]).toEqual([["grey"], ["ns/b", "ns/a", "ns/b"]]);
+    expect([informer.list(), notified]).toEqual([["grey"], ["ns/b", "ns/a", "ns/b"]]);
   });
 
   test("does not report unchanged objects, deletions of unknown objects or bookmarks", async () => {
@@ -97,7 +97,7 @@ describe("the informer", () => {
     onEvent("ADDED", widget("b", "11", "blue"));
     onEvent("DELETED", widget("x", "12", "blue"));
     onEvent("BOOKMARK", { metadata: { resourceVersion: "20" } });
-    expect(told).toEqual(["ns/b"]);
+    expect(notified).toEqual(["ns/b"]);
   });
 
   test("list() is the same array until something changes", async () => {
@@ -111,7 +111,7 @@ describe("the informer", () => {
   test("reports only added, changed and deleted objects after a relist", async () => {
     await synced(widget("gone", "1", "red"), widget("kept", "2", "red"), widget("new", "3", "red"));
     await relistAs("30", widget("kept", "2", "red"), widget("new", "25", "blue"), widget("more", "26", "pink"));
-    expect(told).toEqual(["ns/gone", "ns/more", "ns/new"]);
+    expect(notified).toEqual(["ns/gone", "ns/more", "ns/new"]);
     expect([informer.get("ns/gone"), informer.get("ns/new")]).toEqual([undefined, "blue"]);
   });
 
@@ -121,13 +121,13 @@ describe("the informer", () => {
       ...fields(widget("a", "1", "blue")),
       metadata: { namespace: "ns", name: "a", uid: "other", resourceVersion: "1" },
     });
-    expect([told, informer.get("ns/a")]).toEqual([["ns/a"], "blue"]);
+    expect([notified, informer.get("ns/a")]).toEqual([["ns/a"], "blue"]);
   });
 
   test("accepts the older state after a rollback", async () => {
     await synced(widget("a", "9", "red"), widget("b", "8", "red"));
     await relistAs("5", widget("a", "4", "blue"));
-    expect([told, informer.list()]).toEqual([["ns/a", "ns/b"], ["blue"]]);
+    expect([notified, informer.list()]).toEqual([["ns/a", "ns/b"], ["blue"]]);
     expect(watch().query["resourceVersion"]).toBe("5");
   });
 
@@ -140,12 +140,12 @@ describe("the informer", () => {
     const before = await count();
     await synced(widget("a", "1", "red"), widget("bad", "2", 7));
     watch().handlers.onEvent("MODIFIED", widget("a", "11", null));
-    expect([informer.list(), told]).toEqual([["red"], []]);
+    expect([informer.list(), notified]).toEqual([["red"], []]);
     await relistAs("30", widget("a", "11", null), {});
-    expect([informer.list(), told]).toEqual([["red"], []]);
+    expect([informer.list(), notified]).toEqual([["red"], []]);
     expect((await count()) - before).toBe(4);
     watch().handlers.onEvent("MODIFIED", widget("a", "31", "green"));
-    expect([informer.list(), told]).toEqual([["green"], ["ns/a"]]);
+    expect([informer.list(), notified]).toEqual([["green"], ["ns/a"]]);
   });
 
   test("combines the pages of a list", async () => {
@@ -168,7 +168,7 @@ describe("the informer", () => {
   test("an event without a version ends the watch", async () => {
     await synced();
     watch().handlers.onEvent("ADDED", { metadata: { name: "a" } });
-    expect([watch().closed, told]).toEqual([true, []]);
+    expect([watch().closed, notified]).toEqual([true, []]);
   });
 
   test("a reset watch is opened again from the last version after its back-off", async () => {
@@ -214,17 +214,17 @@ describe("the informer", () => {
         path: "/api/v1/widgets",
         parse: () => "x",
         onChange: (key) => {
-          told.push(key);
+          notified.push(key);
           broken.relist();
           throw new Error("broken");
         },
-        onSynced: () => told.push("synced"),
+        onSynced: () => notified.push("synced"),
       },
       { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time },
     );
     broken.start();
     await api.last.answer(listOf("10", widget("a", "1", "x"), widget("b", "2", "x")));
-    expect(told).toEqual(["ns/a", "ns/b", "synced"]);
+    expect(notified).toEqual(["ns/a", "ns/b", "synced"]);
     expect([api.last.verb, watch().closed]).toEqual(["get", true]);
   });
 });
@@ -239,7 +239,7 @@ describe.each([403, 404])("a list that is refused with %i", (status) => {
   });
 
   test("blocks nothing if the resource is optional, is logged once, and is retried once a minute", async () => {
-    const record = () => void told.push("logged");
+    const record = () => void notified.push("logged");
     const log: Logger = { ...silentLogger, info: record, warn: record, child: () => log };
     const optional = createInformer(
       api,
@@ -247,8 +247,8 @@ describe.each([403, 404])("a list that is refused with %i", (status) => {
         path: "/api/v1/widgets",
         isOptional: true,
         parse: (raw) => raw,
-        onChange: (key) => told.push(key),
-        onSynced: () => told.push("synced"),
+        onChange: (key) => notified.push(key),
+        onSynced: () => notified.push("synced"),
       },
       { clock: time, random: seededRandom(1), log, scheduler: time },
     );
@@ -261,6 +261,6 @@ describe.each([403, 404])("a list that is refused with %i", (status) => {
       await time.advance(1_000);
     }
     await api.last.answer(listOf("10", widget("a", "1", "red")));
-    expect(told).toEqual(["logged", "synced", "ns/a"]);
+    expect(notified).toEqual(["logged", "synced", "ns/a"]);
   });
 });

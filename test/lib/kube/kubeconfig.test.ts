@@ -27,10 +27,10 @@ describe("loadKubeConfig", () => {
     ["exec", { exec: { command: "log-me-in" } }, "with exec"],
     ["a provider", { "auth-provider": { name: "oidc", config: { "id-token": "x" } } }, "with auth-provider oidc"],
   ] as const;
-  test.each(helpers)("a user who logs in through %s is refused", (_, user, said) => {
+  test.each(helpers)("a user who logs in through %s is rejected", (_, user, expected) => {
     const file = write(user);
     expect(() => loadKubeConfig(file)).toThrow(
-      expect.objectContaining({ code: "bad-config", message: expect.stringContaining(said) }),
+      expect.objectContaining({ code: "bad-config", message: expect.stringContaining(expected) }),
     );
   });
 
@@ -40,7 +40,7 @@ describe("loadKubeConfig", () => {
     expect(() => loadKubeConfig(write({ "auth-provider": { name: "oidc" } }), at)).toThrow("with auth-provider oidc");
   });
 
-  test("tells a user that a proxy or a prompt requires kubectl", () => {
+  test("reports that a proxy or a prompt requires kubectl", () => {
     const at = { isInteractive: true };
     const prompting = write({ exec: { command: "log-me-in", interactiveMode: "Always" } });
     expect(() => loadKubeConfig(prompting, at)).toThrow("with exec, which requires kubectl");
@@ -123,8 +123,8 @@ describe("loadKubeConfig", () => {
 
   test("reports a missing token file as bad-config", () => {
     const file = write({ tokenFile: "token" });
-    const said = expect.stringContaining(join(directory, "token"));
-    expect(() => loadKubeConfig(file)).toThrow(expect.objectContaining({ code: "bad-config", message: said }));
+    const message = expect.stringContaining(join(directory, "token"));
+    expect(() => loadKubeConfig(file)).toThrow(expect.objectContaining({ code: "bad-config", message }));
   });
 });
 

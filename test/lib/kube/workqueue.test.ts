@@ -135,17 +135,17 @@ function pick(random: Random): string {
 }
 
 function act(queue: WorkQueue, model: Model, random: Random, now: number): void {
-  const dice = random();
-  if (dice < 0.3) {
+  const choice = random();
+  if (choice < 0.3) {
     const key = pick(random);
     queue.add(key, now);
     model.owe(key, now);
-  } else if (dice < 0.45) {
+  } else if (choice < 0.45) {
     const key = pick(random);
     const delay = 1 + Math.floor(random() * 20);
     queue.addAfter(key, delay, now);
     model.dueAt.set(key, Math.min(now + delay, model.dueAt.get(key) ?? now + delay));
-  } else if (dice < 0.75) {
+  } else if (choice < 0.75) {
     take(queue, model, now);
   } else {
     const key = [...model.running][0];

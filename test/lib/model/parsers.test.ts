@@ -99,8 +99,8 @@ test("parses a Node", () => {
   });
   expect(node && [isExcluded(node), isOutOfService(node)]).toEqual([true, true]);
   const included = { "node.kubernetes.io/exclude-from-external-load-balancers": "false" };
-  const said = parseNode({ metadata: { name: "n3", labels: included } });
-  expect(said && isExcluded(said)).toBe(false);
+  const includedNode = parseNode({ metadata: { name: "n3", labels: included } });
+  expect(includedNode && isExcluded(includedNode)).toBe(false);
   const plain = parseNode({ metadata: { name: "n2" }, status: { conditions: [{ type: "Ready", status: "True" }] } });
   expect(plain).toMatchObject({ ready: true, networkUnavailable: false });
   expect(plain && [isExcluded(plain), isOutOfService(plain)]).toEqual([false, false]);

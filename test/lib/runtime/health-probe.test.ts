@@ -11,8 +11,8 @@ test("returns a health endpoint's status, or refused when nothing listens", asyn
     livenessProblem: () => undefined,
     log: silentLogger,
   });
-  const ask = (path: string) => probeHealth("127.0.0.1", server.port, path, 5_000);
-  expect([await ask("/healthz"), await ask("/readyz")]).toEqual([200, 503]);
+  const request = (path: string) => probeHealth("127.0.0.1", server.port, path, 5_000);
+  expect([await request("/healthz"), await request("/readyz")]).toEqual([200, 503]);
   await server.close();
-  expect(await ask("/healthz")).toBe("refused");
+  expect(await request("/healthz")).toBe("refused");
 });

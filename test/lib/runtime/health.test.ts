@@ -19,7 +19,7 @@ async function start(problems: { ready?: string; alive?: string } = {}, port = 0
   return server;
 }
 
-async function ask(server: HealthServer, path: string, method = "GET"): Promise<[number, string]> {
+async function request(server: HealthServer, path: string, method = "GET"): Promise<[number, string]> {
   const response = await fetch(`http://127.0.0.1:${server.port}${path}`, { method });
   return [response.status, await response.text()];
 }
@@ -33,15 +33,15 @@ describe("startHealthServer", () => {
     [{ alive: "worker is stuck" }, "/healthz?verbose", 503, "worker is stuck\n"],
     [{}, "/", 404, "not found: use /healthz, /readyz or /metrics\n"],
   ])("%j %s -> %i", async (problems, path, status, body) => {
-    expect(await ask(await start(problems), path)).toEqual([status, body]);
+    expect(await request(await start(problems), path)).toEqual([status, body]);
   });
 
   test("metrics are served, other methods are not", async () => {
     const server = await start();
-    const [status, body] = await ask(server, "/metrics");
+    const [status, body] = await request(server, "/metrics");
     expect(status).toBe(200);
     expect(body).toContain("berth_process_resident_memory_bytes");
-    expect((await ask(server, "/metrics", "POST"))[0]).toBe(405);
+    expect((await request(server, "/metrics", "POST"))[0]).toBe(405);
   });
 
   test("two processes share the port during a surge update, and the remaining one responds", async () => {
@@ -49,7 +49,7 @@ describe("startHealthServer", () => {
     const second = await start({}, first.port);
     expect(second.port).toBe(first.port);
     await first.close();
-    expect(await ask(second, "/healthz")).toEqual([200, "ok\n"]);
+    expect(await request(second, "/healthz")).toEqual([200, "ok\n"]);
   });
 
   test("names a non-local bind address in the error", async () => {
