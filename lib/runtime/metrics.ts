@@ -9,6 +9,7 @@ import { BerthError } from "./errors.ts";
 
 export type LabelValues<L extends string> = Readonly<Record<L, string>>;
 
+/** These three types narrow prom-client's, so that a missing or misspelt label is a type error. */
 export interface Counter<L extends string = never> {
   inc(labels: LabelValues<L>, by?: number): void;
   /** Removes one series, for example that of a BGP session that no longer exists. */
@@ -33,13 +34,11 @@ export const DEFAULT_BUCKETS_SECONDS: readonly number[] = [
 const registry = new Registry();
 
 export function counter<L extends string = never>(name: string, help: string, labels: readonly L[] = []): Counter<L> {
-  const metric = getOrCreate(name, PromCounter<L>, () => new PromCounter<L>({ ...commonOptions(name, help, labels) }));
-  return { inc: (values, by = 1) => metric.inc(values, by), remove: (values) => metric.remove(values) };
+  return getOrCreate(name, PromCounter<L>, () => new PromCounter<L>(commonOptions(name, help, labels)));
 }
 
 export function gauge<L extends string = never>(name: string, help: string, labels: readonly L[] = []): Gauge<L> {
-  const metric = getOrCreate(name, PromGauge<L>, () => new PromGauge<L>({ ...commonOptions(name, help, labels) }));
-  return { set: (values, value) => metric.set(values, value), remove: (values) => metric.remove(values) };
+  return getOrCreate(name, PromGauge<L>, () => new PromGauge<L>(commonOptions(name, help, labels)));
 }
 
 export function histogram<L extends string = never>(
@@ -49,8 +48,7 @@ export function histogram<L extends string = never>(
   bucketsSeconds: readonly number[] = DEFAULT_BUCKETS_SECONDS,
 ): Histogram<L> {
   const create = () => new PromHistogram<L>({ ...commonOptions(name, help, labels), buckets: [...bucketsSeconds] });
-  const metric = getOrCreate(name, PromHistogram<L>, create);
-  return { observe: (values, value) => metric.observe(values, value) };
+  return getOrCreate(name, PromHistogram<L>, create);
 }
 
 export const METRICS_CONTENT_TYPE: string = registry.contentType;
