@@ -5,7 +5,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
 import { injectFault } from "../random/faults.ts";
-import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster } from "../scenarios/fixtures.ts";
+import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster, vipOf } from "../scenarios/fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { OVERLAP_BOUNDS, type OverlapConditions, overlapBoundFor } from "./overlap-bounds.ts";
 import { RECOVERY_BOUNDS, recoveryBoundFor } from "./recovery-bounds.ts";
@@ -188,6 +188,21 @@ describe("an overlap longer than its bound is reported", () => {
     forceAnnouncing(scenario.cluster, scenario.others[0] ?? "", 500);
     scenario.cluster.run(600);
     expect(scenario.cluster.invariants.violations[0]).toContain(", healthy: 0 ms");
+  });
+
+  test.each([
+    ["the successor until its watch must have delivered the record", 0, 45, false],
+    ["the successor no longer than that", 0, 100, true],
+    ["no third node", 1, 45, true],
+  ])("taking a hand-over back excuses %s", (_, index, forMs, isReported) => {
+    const { cluster, holder, others } = settledCluster();
+    const vip = vipOf(cluster);
+    const handedOver = { ...vip, holder: { ...vip.holder, node: others[0] ?? "", from: holder } };
+    const takenBack = { ...vip, holder: { ...vip.holder, epoch: 2, reason: "taken-back" } };
+    cluster.invariants.onRecord(handedOver, takenBack, holder);
+    forceAnnouncing(cluster, others[index] ?? "", forMs);
+    cluster.run(200);
+    expect(cluster.invariants.violations).toEqual(isReported ? [expect.stringContaining(", healthy: 0 ms")] : []);
   });
 
   test("two new holders that miss each other's announcements may overlap for 1200 ms", () => {

@@ -111,7 +111,7 @@ export class Invariants {
     const old = before.holder;
     const holder = after.holder;
     if (holder === undefined) return;
-    this.overlaps.onRecord(after.address);
+    this.overlaps.onRecord(before, after);
     if (old !== undefined && holder.epoch <= old.epoch) {
       this.reportViolation(`epoch: ${by} wrote epoch ${holder.epoch} of ${after.address} over ${old.epoch}`);
     }

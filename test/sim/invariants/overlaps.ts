@@ -2,7 +2,7 @@
  * Measures how long two connected nodes announce the same address at once, and reports overlaps that exceed the
  * documented bound.
  */
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { SimNetwork } from "../world/network.ts";
 import { DRIFT, recordLongest } from "./bound.ts";
 import type { FaultHistory, NodePair, SimulationView } from "./fault-history.ts";
@@ -50,6 +50,8 @@ export class OverlapChecker {
   readonly longest = new Map<string, number>();
   /** When the holder record of each address was written. Bounded by the number of addresses. */
   readonly #writtenMs = new Map<string, number>();
+  /** The hand-over that each address's record has taken back, if any. Bounded by the number of addresses. */
+  readonly #takenBack = new Map<string, Holder>();
   /** Current overlaps, by address and then by node pair. Bounded by the number of addresses and pairs. */
   readonly #open = new Map<string, Map<string, Overlap>>();
   readonly #options: OverlapCheckerOptions;
@@ -72,8 +74,10 @@ export class OverlapChecker {
   }
 
   /** Called whenever a holder record changes. */
-  onRecord(address: string): void {
+  onRecord({ holder: previous }: VirtualIP, { address, holder }: VirtualIP): void {
     this.#writtenMs.set(address, this.#options.simulation.now());
+    if (holder?.reason === "taken-back" && previous?.from === holder.node) this.#takenBack.set(address, previous);
+    else this.#takenBack.delete(address);
   }
 
   /** Called for each address with the nodes that announce it. */
@@ -119,7 +123,7 @@ export class OverlapChecker {
     const { history, simulation, reportViolation, confirmMs } = this.#options;
     const { left, right, sinceMs, address } = overlap;
     const { name, ms } = overlapBoundFor({
-      ...overlap,
+      isHandOver: overlap.isHandOver || this.#isTakeBackInFlight(overlap),
       isBroken: history.brokenMs > sinceMs - AFTERMATH_MS,
       isLossy: history.lossyMs > sinceMs - LOSSY_MS,
       lateMs: this.#lateMs(sinceMs),
@@ -156,6 +160,17 @@ export class OverlapChecker {
   #isInHandOver(vip: VirtualIP, { sinceMs, ...pair }: Overlap): boolean {
     const writtenMs = this.#writtenMs.get(vip.address) ?? Number.NEGATIVE_INFINITY;
     return isHandedOver(vip, pair) && sinceMs < writtenMs + HAND_OVER_MS + this.#options.confirmMs;
+  }
+
+  /**
+   * Whether the previous holder has just ended a hand-over by taking the address back. The successor may be announcing
+   * unnoticed, and is excused only until its watch delivers that record.
+   */
+  #isTakeBackInFlight(overlap: Overlap): boolean {
+    const { simulation, watchMs } = this.#options;
+    const writtenMs = this.#writtenMs.get(overlap.address) ?? Number.NEGATIVE_INFINITY;
+    const isSamePair = isHandedOver({ holder: this.#takenBack.get(overlap.address) }, overlap);
+    return isSamePair && simulation.now() <= writtenMs + watchMs + HOP_MS;
   }
 
   /** Whether a lagging watch has just given one of the two nodes an old record that shows a hand-over between them. */

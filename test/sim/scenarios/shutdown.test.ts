@@ -14,6 +14,7 @@ import {
   clusterWithOneHolder,
   crossAnnouncements,
   FOR_LONG_MS,
+  firstSeeds,
   heldBy,
   runUntil,
   settledCluster,
@@ -139,9 +140,9 @@ test.each([3, 20, 36])(
   },
 );
 
-// With these seeds, the first node takes some addresses back. With some others, such as 1, both nodes then announce
-// them for under a millisecond, which the overlap check does not count as part of a hand-over.
-longTest.each([2, 15])(
+// The new process may inherit addresses whose new records its watch has not delivered yet. It announces them until its
+// hand-over times out, since it missed the successor's announcements, and then takes them back.
+longTest.each(firstSeeds(20))(
   "if a new process registers after the leaving mark, addresses that were not taken over yet stay (seed %i)",
   (seed) => {
     const cluster = clusterWithOneHolder({ seed, addresses: 220 });
