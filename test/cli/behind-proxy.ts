@@ -31,7 +31,7 @@ const proxy = createServer((socket) => {
 });
 await once(proxy.listen(PROXY_PORT, "127.0.0.1"), "listening");
 
-const program = await CliRunner.lay();
+const program = await CliRunner.build();
 try {
   await program.cluster("kubeconfig", {
     ...HEALTHY_CLUSTER,

@@ -30,7 +30,7 @@ const sentHeaders = (name: string) => [...new Set(server.seen.map(({ headers }) 
 
 beforeAll(async () => {
   const { cluster } = await prepareToolchain(() => {});
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   server = await program.cluster("kubeconfig", HEALTHY_CLUSTER, { tls });
   // Like many users' wrappers, this one leaves kubectl as its child. The cache directory marks our processes.
   writeScript(inDirectory("bin/kubectl"), `#!/bin/sh\n${cluster} kubectl "$@" --cache-dir=${inDirectory("mark")}\n`);

@@ -14,8 +14,8 @@ async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
 }
 
 async function doctor(changes: Lists) {
-  const around = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
-  return runChecks(await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...changes })), around);
+  const environment = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
+  return runChecks(await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...changes })), environment);
 }
 
 const NO_INTERFACE = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };

@@ -9,7 +9,7 @@ import { CliRunner } from "./program.ts";
 let program: CliRunner;
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   await program.cluster("kubeconfig", {
     ...HEALTHY_CLUSTER,
     virtualips: [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("fd00::10", "other"), vip("fd00::11", "other")],
@@ -89,8 +89,8 @@ longTest(
       ["--kubeconfig missing drain ", []],
       ["--kubeconfig missing dr", ["drain"]],
     ];
-    const answers = await program.runAll(cases.map(([line]) => `__complete ${line}`));
-    const offered = answers.map(({ code, out, error }) => [code, error, out.replaceAll(/\t.*/g, "")]);
+    const results = await program.runAll(cases.map(([line]) => `__complete ${line}`));
+    const offered = results.map(({ code, out, error }) => [code, error, out.replaceAll(/\t.*/g, "")]);
     expect(offered).toEqual(cases.map(([, words, files = ":4"]) => [0, "", `${[...words, files].join("\n")}\n`]));
   },
   120_000,

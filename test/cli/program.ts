@@ -35,7 +35,7 @@ export class CliRunner {
   /** Bounded by the number of clusters that a test starts. */
   readonly #servers: FakeServer[] = [];
 
-  static async lay(): Promise<CliRunner> {
+  static async build(): Promise<CliRunner> {
     const program = new CliRunner();
     await buildCli(program.path);
     return program;
@@ -86,14 +86,14 @@ export class CliRunner {
 
   /** Runs many command lines, a few at a time. Arguments are separated by one space, and `''` is an empty argument. */
   async runAll(lines: readonly string[]): Promise<readonly CliResult[]> {
-    const ends: CliResult[] = [];
+    const results: CliResult[] = [];
     const rest = lines.entries();
     const work = async () => {
       for (const [at, line] of rest)
-        ends[at] = await this.run(line.split(" ").map((word) => (word === "''" ? "" : word)));
+        results[at] = await this.run(line.split(" ").map((word) => (word === "''" ? "" : word)));
     };
     await Promise.all([work(), work()]);
-    return ends;
+    return results;
   }
 
   async remove(): Promise<void> {

@@ -13,7 +13,7 @@ let program: CliRunner;
 
 beforeAll(async () => {
   await ensurePackages(console.log, { zsh: "zsh", fish: "fish" });
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   const vips = [...(HEALTHY_CLUSTER["virtualips"] ?? []), vip("fd00::10", "other")];
   await program.cluster("kubeconfig", { ...HEALTHY_CLUSTER, virtualips: vips });
   await program.cluster("slow", HEALTHY_CLUSTER, { delayMs: 1_500 });

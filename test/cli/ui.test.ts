@@ -29,10 +29,10 @@ const { WebSocketServer } = createRequire(import.meta.url)("ws") as {
 };
 
 /** What a port-forward to a pod reaches: a local port, no listener, or an API server that forbids it. */
-type Behind = number | "nobody" | "forbidden";
+type Backend = number | "no-listener" | "forbidden";
 
 /** Pods by name, newest last. */
-let pods: Readonly<Record<string, Behind>> = {};
+let pods: Readonly<Record<string, Backend>> = {};
 /** Berth is installed in the namespace "network". */
 let mayReadBinding = true;
 const opened: { readonly pod: string; readonly socket: Socket }[] = [];
@@ -58,9 +58,9 @@ beforeAll(async () => {
   });
   server.on("upgrade", (request: IncomingMessage, stream: Duplex, head: Buffer) => {
     const pod = /\/pods\/([^/]+)\/portforward\?ports=7474$/.exec(request.url ?? "")?.[1] ?? "";
-    const behind = pods[pod] ?? "forbidden";
-    if (behind === "forbidden") stream.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
-    else sockets.handleUpgrade(request, stream, head, (socket) => forward(pod, behind, socket));
+    const backend = pods[pod] ?? "forbidden";
+    if (backend === "forbidden") stream.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
+    else sockets.handleUpgrade(request, stream, head, (socket) => forward(pod, backend, socket));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   writeConfig("kubeconfig", (server.address() as AddressInfo).port);
@@ -81,17 +81,17 @@ afterAll(async () => {
  * Channel 0 carries data and channel 1 errors. The first message on each names the port (k8s.io/kubelet,
  * cri/streaming/portforward).
  */
-function forward(pod: string, behind: number | "nobody", socket: Socket): void {
+function forward(pod: string, backend: number | "no-listener", socket: Socket): void {
   opened.push({ pod, socket });
   for (const channel of [0, 1]) socket.send(Buffer.from([channel, 7474 & 255, 7474 >> 8]));
-  if (behind === "nobody") {
+  if (backend === "no-listener") {
     socket.send(
       Buffer.concat([Buffer.from([1]), Buffer.from("dial tcp4 127.0.0.1:7474: connect: connection refused")]),
     );
     socket.close();
     return;
   }
-  const stream = connect(behind, "127.0.0.1");
+  const stream = connect(backend, "127.0.0.1");
   stream.on("data", (data: Buffer) => socket.send(Buffer.concat([Buffer.from([0]), data])));
   stream.on("close", () => socket.close());
   socket.on("message", (data) => void stream.write(data.subarray(1)));
@@ -114,7 +114,7 @@ function run(port: string, config = "kubeconfig", ...flags: readonly string[]): 
 
 test("prints the page's URL and keeps working when another controller takes over", async () => {
   const page = Number(new URL(shown.url).port);
-  pods = { old: "nobody", first: page };
+  pods = { old: "no-listener", first: page };
   const child = run("0");
   const line = await new Promise<string>((resolve) => child.stdout?.once("data", (data) => resolve(String(data))));
   const [url = ""] = /^http:\/\/localhost:\d+\//.exec(line) ?? [];
@@ -134,7 +134,7 @@ test("prints the page's URL and keeps working when another controller takes over
 test.each([
   [
     "fails when the page is disabled",
-    { a: "nobody" },
+    { a: "no-listener" },
     "0",
     1,
     "kubectl -n network set env deployment/berth-controller BERTH_UI=true",
@@ -149,17 +149,17 @@ test.each([
   ["fails without permission to forward ports", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
   ["fails when the local port is in use", {}, "taken", 1, "Use --port to choose another port"],
   ["rejects an invalid port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
-] as const)("%s", async (_, behind, port, code, said) => {
-  pods = behind;
+] as const)("%s", async (_, backend, port, code, message) => {
+  pods = backend;
   const child = run(port === "taken" ? String((server.address() as AddressInfo).port) : port);
-  await ends(child, code, said);
+  await expectExit(child, code, message);
 });
 
 test("needs -n if the account cannot look up Berth's namespace", async () => {
   mayReadBinding = false;
-  pods = { a: "nobody" };
-  await ends(run("0"), 1, "If Berth runs in another namespace, name it with -n");
-  await ends(run("0", "kubeconfig", "-n", "network"), 1, "kubectl -n network set env");
+  pods = { a: "no-listener" };
+  await expectExit(run("0"), 1, "If Berth runs in another namespace, name it with -n");
+  await expectExit(run("0", "kubeconfig", "-n", "network"), 1, "kubectl -n network set env");
 });
 
 test("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
@@ -167,11 +167,11 @@ test("reports an unresponsive API server instead of assuming that the page is di
   await new Promise<void>((resolve) => gone.listen(0, "127.0.0.1", resolve));
   writeConfig("gone", (gone.address() as AddressInfo).port);
   await new Promise((resolve) => gone.close(resolve));
-  await ends(run("0", "gone"), 1, "ECONNREFUSED");
+  await expectExit(run("0", "gone"), 1, "ECONNREFUSED");
 });
 
-async function ends(child: ChildProcess, code: number, said: string): Promise<void> {
+async function expectExit(child: ChildProcess, code: number, message: string): Promise<void> {
   const ended = new Promise((resolve) => child.once("close", resolve));
   const [out, error] = await Promise.all([child.stdout, child.stderr].map((stream) => (stream ? text(stream) : "")));
-  expect({ code: await ended, out, error }).toEqual({ code, out: "", error: expect.stringContaining(said) });
+  expect({ code: await ended, out, error }).toEqual({ code, out: "", error: expect.stringContaining(message) });
 }

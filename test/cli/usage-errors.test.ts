@@ -8,18 +8,18 @@ import { CliRunner } from "./program.ts";
 /** The user name of a controller pod. */
 const POD = "system:serviceaccount:berth-system:berth-controller";
 
-type Case = readonly [args: string, code: 1 | 2, said: string];
+type Case = readonly [args: string, code: 1 | 2, message: string];
 
 describe("reports user errors", () => {
   let program: CliRunner;
 
   beforeAll(async () => {
-    program = await CliRunner.lay();
+    program = await CliRunner.build();
     await program.cluster("kubeconfig", {
       ...HEALTHY_CLUSTER,
       services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
     });
-    await program.cluster("stranger", HEALTHY_CLUSTER, {
+    await program.cluster("unprivileged", HEALTHY_CLUSTER, {
       user: "system:serviceaccount:ci:deployer",
       refused: ["GET", "PATCH"],
     });
@@ -47,11 +47,11 @@ describe("reports user errors", () => {
 
   /** Checks that each case prints a one-line message and nothing else. */
   async function expectAll(cases: readonly Case[]): Promise<void> {
-    const ends = await program.runAll(cases.map(([args]) => args));
-    const told = ends.map(({ code, out, error }, at) => ({ args: cases[at]?.[0], code, out, error }));
-    const expected = cases.map(([args, code, said]) => ({ args, code, out: "", error: expect.stringContaining(said) }));
-    expect(told).toEqual(expected);
-    for (const { error } of ends) expect(error).toMatch(/^error: [^\n]+\n(\(Did you mean [^\n]+\n)?$/);
+    const results = await program.runAll(cases.map(([args]) => args));
+    const actual = results.map(({ code, out, error }, at) => ({ args: cases[at]?.[0], code, out, error }));
+    const expected = cases.map(([args, code, message]) => ({ args, code, out: "", error: expect.stringContaining(message) }));
+    expect(actual).toEqual(expected);
+    for (const { error } of results) expect(error).toMatch(/^error: [^\n]+\n(\(Did you mean [^\n]+\n)?$/);
   }
 
   longTest(
@@ -126,8 +126,8 @@ describe("reports user errors", () => {
     "renumber lan",
     "watch",
   ];
-  const each = (commands: readonly string[], kubeconfig: string, said: string): readonly Case[] =>
-    commands.map((command) => [`${command} --kubeconfig ${kubeconfig}`, 1, said]);
+  const each = (commands: readonly string[], kubeconfig: string, message: string): readonly Case[] =>
+    commands.map((command) => [`${command} --kubeconfig ${kubeconfig}`, 1, message]);
 
   longTest(
     "an unreachable cluster",
@@ -142,7 +142,7 @@ describe("reports user errors", () => {
       expectAll([
         ...each(
           [...COMMANDS, "import metallb"],
-          "stranger",
+          "unprivileged",
           "Use --context to select a user with this permission, or ask an administrator",
         ),
         ...each(["move web --to n2", "drain n1", "undrain n1", "pin"], "pod", "Run kubectl berth on your own machine"),

@@ -18,7 +18,7 @@ const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let program: CliRunner;
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   expect(lab.programProcess("cilium-operator")).toBeDefined();
   await tenant.deployBackends();
   await berth.apply(pool(ns, ["10.99.0.120-10.99.0.139", "fd99::120-fd99::139"]));

@@ -97,7 +97,7 @@ test("runs in the controller's pod for read commands, and says where to run thos
 }, 60_000);
 
 test("completes kubectl arguments with objects from the cluster", async () => {
-  const program = await CliRunner.lay();
+  const program = await CliRunner.build();
   try {
     symlinkSync("kubectl-berth", join(program.directory, "kubectl_complete-berth"));
     const path = [program.directory, dirname(process.execPath), process.env["PATH"]].join(delimiter);

@@ -20,7 +20,7 @@ let program: CliRunner;
 beforeAll(async () => {
   mkdirSync(dirname(transcript), { recursive: true });
   writeFileSync(transcript, "");
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   await tenant.deployBackends();
   await berth.apply(manualPool(ns, ["10.99.0.50-10.99.0.59"]));
   await berth.expectReachable(await createService("good", 8080));

@@ -14,7 +14,7 @@ let program: CliRunner;
 let address: string;
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   await tenant.deployBackends();
   await berth.apply(manualPool(ns, ["10.99.0.112/32"]), tenant.serviceManifest("web", ns));
   address = await tenant.address("web");

@@ -16,7 +16,7 @@ let victim: string;
 let others: readonly string[];
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   others = await berth.controllerNodes();
   victim = lab.nodes.find(({ name }) => !others.includes(name))?.name ?? "";
   const pair = [victim, others[0] ?? ""];

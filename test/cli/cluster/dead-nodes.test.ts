@@ -40,7 +40,7 @@ interface Situation {
   readonly kubeletSilentMs?: number;
   /** The annotations of n1's Lease. */
   readonly n1?: Readonly<Record<string, string>>;
-  /** The time since n1 took the address from a gone node. */
+  /** The time since n1 took the address over from a failed node. */
   readonly failoverAgoMs?: number;
   readonly markPods?: string;
   readonly lists?: Lists;
@@ -182,23 +182,23 @@ test("in a healthy cluster, status reads neither EndpointSlices nor the kubelets
 
 describe("doctor", () => {
   const environment = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
-  async function complaints(situation: Situation): Promise<readonly string[]> {
+  async function problems(situation: Situation): Promise<readonly string[]> {
     const findings = runChecks(await read(apiFor(situation)), environment);
     return findings.filter(({ isGood, isWarning }) => !isGood || isWarning).map(({ message }) => message);
   }
 
   test.each([{}, { markPods: "false" }, { markPods: "true" }])("accepts a healthy cluster with %j", async (setting) => {
-    expect(await complaints({ silentMs: 0, ...setting })).toEqual([]);
+    expect(await problems({ silentMs: 0, ...setting })).toEqual([]);
   });
 
   test("says what to apply if the controller lacks the permissions", async () => {
-    expect(await complaints({ silentMs: 0, markPods: "forbidden" })).toEqual([
+    expect(await problems({ silentMs: 0, markPods: "forbidden" })).toEqual([
       expect.stringContaining("Run: kubectl apply -f deploy/optional/mark-pods-not-ready.yaml. With Helm"),
     ]);
   });
 
   test("reports the endpoints, and gives them as the cause of a failed connection", async () => {
-    expect(await complaints(REPORTED)).toEqual([expect.stringContaining("n2 seems dead"), SPEAKER_SILENT]);
+    expect(await problems(REPORTED)).toEqual([expect.stringContaining("n2 seems dead"), SPEAKER_SILENT]);
     const snapshot = await read(apiFor(REPORTED));
     const attempt = { outcome: "timed-out", text: "timed out" } as const;
     const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));

@@ -23,17 +23,17 @@ const running = (name: string, image = "", env: readonly string[] = []) => ({
   daemonSets: [{ name, images: [image], env }],
 });
 
-const AROUND: ClusterEnvironment = {
+const ENVIRONMENT: ClusterEnvironment = {
   version: "v1.36.0",
   proxy: { mode: "nftables", strictARP: false },
   ...running("kube-system/kube-proxy"),
   isInstalled: true,
 };
 
-async function faults(changes: Lists, around: Partial<ClusterEnvironment> = {}): Promise<readonly string[]> {
+async function faults(changes: Lists, environment: Partial<ClusterEnvironment> = {}): Promise<readonly string[]> {
   const found = runChecks(await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, ...changes }), true), {
-    ...AROUND,
-    ...around,
+    ...ENVIRONMENT,
+    ...environment,
   });
   return found.filter((one) => !one.isGood).map((one) => one.message);
 }
@@ -46,7 +46,7 @@ test.each([
   ["calico-system/calico-node", /Calico.*bpfDataIfacePattern/],
   ["kube-system/kube-proxy", /^$/],
 ])("suggests what to check for an unreachable address when %s is running", (name, remedy) => {
-  expect(dataPlaneHints({ ...AROUND, ...running(name) }).join()).toMatch(remedy);
+  expect(dataPlaneHints({ ...ENVIRONMENT, ...running(name) }).join()).toMatch(remedy);
 });
 
 const NO_INTERFACE = [{ type: "Announced", status: "False", reason: "NoInterface", message: "no interface" }];
@@ -165,7 +165,7 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     { isInstalled: false },
     [],
   ],
-])("%s", async (_, lists, around, expected) => {
+])("%s", async (_, lists, environment, expected) => {
   const found = await faults(lists, around);
   expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
@@ -226,7 +226,7 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>]>([
 ])("marks as skipped: %s", async (text, lists, around) => {
   const snapshot = await observe(fakeApiFor({ ...HEALTHY_CLUSTER, ...lists }));
   const message = expect.stringContaining(text);
-  expect(runChecks(snapshot, { ...AROUND, ...around })).toContainEqual({ isGood: true, isSkipped: true, message });
+  expect(runChecks(snapshot, { ...ENVIRONMENT, ...around })).toContainEqual({ isGood: true, isSkipped: true, message });
 });
 
 test("does not assume kube-proxy's mode if its ConfigMap has another layout", async () => {

@@ -38,7 +38,7 @@ function simulate(skews: Skews, stopped: readonly string[] = [], nodes = NODES) 
   return { session, waited };
 }
 
-async function doctorComplaints(session: WriteSession): Promise<readonly string[]> {
+async function doctorProblems(session: WriteSession): Promise<readonly string[]> {
   const environment = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
   const findings = runChecks(await observeCluster(session), environment);
   return findings.filter(({ isGood, isWarning }) => !isGood || isWarning).map(({ message }) => message);
@@ -62,17 +62,17 @@ test.each<readonly [string, Skews]>([
   for (const target of ["n2", "n3"]) await moveAddresses(session(), "10.0.0.10", target, (line) => lines.push(line));
   await rebalance(session(), (line) => lines.push(line));
   expect(lines.join("\n")).toMatch(/n1 → n2.*n1 → n3.*Addresses per node: n1 1, n2 \d, n3 \d/s);
-  expect(await doctorComplaints(session())).toEqual([expect.stringContaining(`Clock skew: ${skew}. `)]);
+  expect(await doctorProblems(session())).toEqual([expect.stringContaining(`Clock skew: ${skew}. `)]);
 });
 
 test("with one node, doctor names the node's clock", async () => {
   const { session } = simulate({ n1: -30 }, [], ["n1"]);
-  expect(await doctorComplaints(session)).toEqual([expect.stringContaining("skew: node n1 is about 30 s behind. ")]);
+  expect(await doctorProblems(session)).toEqual([expect.stringContaining("skew: node n1 is about 30 s behind. ")]);
 });
 
 test.each([-300, -5, 300])("stopped processes are reported if their last renewal reads %i s from now", async (at) => {
   const { session, waited } = simulate({ n2: at, controller: at }, ["n2", "controller"]);
-  expect(await doctorComplaints(session)).toEqual([
+  expect(await doctorProblems(session)).toEqual([
     expect.stringContaining("No controller is running"),
     expect.stringContaining("The speaker on n2 is not renewing its Lease"),
   ]);
@@ -83,7 +83,7 @@ test("a late renewal is neither a stopped speaker nor clock skew", async () => {
   const leases = [speaker("n1"), speaker("n2", 30_000), controller()];
   const sleep = async (): Promise<void> => void leases.splice(1, 1, speaker("n2"));
   const session = { ...simulate({}).session, api: fakeApiFor({ ...HEALTHY_CLUSTER, leases }), sleep };
-  expect(await doctorComplaints(session)).toEqual([]);
+  expect(await doctorProblems(session)).toEqual([]);
 });
 
 test.each<readonly [Skews, number]>([

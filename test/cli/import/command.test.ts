@@ -7,7 +7,7 @@ import { service } from "./objects.ts";
 
 let program: CliRunner;
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
 }, 60_000);
 afterAll(() => program.remove());
 

@@ -5,7 +5,7 @@ import { fields, type Json, texts } from "../../../lib/model/decode.ts";
 import type { ServiceBodyOptions } from "../../controller/scenarios/service-body.ts";
 import { TestCluster } from "../../controller/scenarios/test-cluster.ts";
 
-interface Story {
+interface Migration {
   readonly product: Product;
   readonly pools: string;
   /** By `namespace/name`: the Service, its current addresses and, if they differ, its addresses after the import. */
@@ -16,7 +16,7 @@ interface Story {
 
 const DUAL = { families: ["IPv4", "IPv6"] as const };
 
-const stories: readonly Story[] = [
+const MIGRATIONS: readonly Migration[] = [
   {
     product: "metallb",
     pools: `
@@ -159,20 +159,20 @@ spec:
   },
 ];
 
-test.each(stories)(
+test.each(MIGRATIONS)(
   "$product: every Service keeps its addresses where possible",
   async ({ product, pools, services }) => {
-    const scene = new TestCluster();
-    const all = Object.entries(services).map(([key, wish]) => ({
+    const cluster = new TestCluster();
+    const all = Object.entries(services).map(([key, options]) => ({
       namespace: key.split("/")[0] ?? "",
       name: key.split("/")[1] ?? "",
-      wish,
+      options,
     }));
-    for (const { namespace, name, wish } of all) {
-      scene.service(name, { ...wish, namespace });
-      scene.overwriteStatus(name, wish.has, namespace);
+    for (const { namespace, name, options } of all) {
+      cluster.service(name, { ...options, namespace });
+      cluster.overwriteStatus(name, options.has, namespace);
     }
-    const items = scene.api.list("services").map((one) => ({ apiVersion: "v1", kind: "Service", ...one }));
+    const items = cluster.api.list("services").map((one) => ({ apiVersion: "v1", kind: "Service", ...one }));
     const { objects, problems } = importFrom(product, [
       { name: "pools.yaml", content: pools },
       { name: "services.json", content: JSON.stringify({ apiVersion: "v1", kind: "List", items }) },
@@ -185,18 +185,18 @@ test.each(stories)(
     }[]) {
       const { name, namespace, annotations = {} } = fields(metadata);
       const { addresses, ...spec } = fields(rest.spec);
-      if (kind === "IPPool") scene.pool(String(name), texts(addresses), spec);
-      else scene.edit(String(name), { metadata: { annotations }, spec }, String(namespace));
+      if (kind === "IPPool") cluster.pool(String(name), texts(addresses), spec);
+      else cluster.edit(String(name), { metadata: { annotations }, spec }, String(namespace));
     }
     // Cilium clears the status when its pools are deleted.
-    if (product === "cilium") for (const { namespace, name } of all) scene.overwriteStatus(name, [], namespace);
-    scene.restart();
-    await scene.settle();
-    const after = all.map(({ namespace, name }) => [`${namespace}/${name}`, scene.addresses(name, namespace)]);
+    if (product === "cilium") for (const { namespace, name } of all) cluster.overwriteStatus(name, [], namespace);
+    cluster.restart();
+    await cluster.settle();
+    const after = all.map(({ namespace, name }) => [`${namespace}/${name}`, cluster.addresses(name, namespace)]);
     const wanted = Object.entries(services).map(([key, { has, gets = has }]) => [key, gets]);
     expect(Object.fromEntries(after)).toEqual(Object.fromEntries(wanted));
     // A Service whose request cannot be met would stay pending for ever.
-    const reasons = all.map(({ namespace, name }) => scene.serviceCondition(name, namespace).split(":")[0]);
+    const reasons = all.map(({ namespace, name }) => cluster.serviceCondition(name, namespace).split(":")[0]);
     expect([...new Set(reasons)]).toEqual(["Assigned"]);
   },
 );

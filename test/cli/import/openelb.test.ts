@@ -148,18 +148,18 @@ describe("Services", () => {
 
   test("adds a sharing key to Services that share an address, as far as their ports allow", () => {
     const at = (creationTimestamp: string) => ({ creationTimestamp });
-    const asks = { loadBalancerIP: "10.0.0.3" };
+    const request = { loadBalancerIP: "10.0.0.3" };
     const { services, notes } = runImport(
       "openelb",
       joinDocuments(
         pools,
-        service("third", SERVED, "10.0.0.3", asks, at("2026-01-03T00:00:00Z")),
-        service("first", SERVED, "10.0.0.3", asks, at("2026-01-01T00:00:00Z")),
+        service("third", SERVED, "10.0.0.3", request, at("2026-01-03T00:00:00Z")),
+        service("first", SERVED, "10.0.0.3", request, at("2026-01-01T00:00:00Z")),
         service(
           "second",
           SERVED,
           "10.0.0.3",
-          { ...asks, ports: [{ port: 80, protocol: "UDP" }] },
+          { ...request, ports: [{ port: 80, protocol: "UDP" }] },
           at("2026-01-02T00:00:00Z"),
         ),
         service(

@@ -116,7 +116,7 @@ test("converts requests on Services to Berth's annotations, but not what PureLB 
       group("default", { local: { v4pool: POOL, v6pool: { pool: "fd00::10-fd00::1f" } } }),
       service("plain", noted, "10.0.0.17"),
       service(
-        "asks",
+        "requesting",
         { ...noted, "purelb.io/addresses": "10.0.0.18, fd00::12", "purelb.io/service-group": "default" },
         "10.0.0.18,fd00::12",
         dual,
@@ -126,7 +126,7 @@ test("converts requests on Services to Berth's annotations, but not what PureLB 
     ),
   );
   expect(services).toEqual({
-    "x/asks": { "berth.dev/ips": "10.0.0.18,fd00::12", "berth.dev/pool": "default" },
+    "x/requesting": { "berth.dev/ips": "10.0.0.18,fd00::12", "berth.dev/pool": "default" },
     "x/shares": { "berth.dev/sharing-key": "files" },
   });
   expect(notes).toContainEqual(

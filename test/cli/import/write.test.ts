@@ -23,8 +23,8 @@ test("quotes kubectl commands correctly for any annotation value", () => {
     kind: "Service",
     metadata: { namespace: "a", name: "b", annotations },
   });
-  const asked = execFileSync("sh", ["-c", `kubectl() { printf '%s\\n' "$@"; }; ${command}`], { encoding: "utf8" });
-  const words = asked.trimEnd().split("\n");
+  const output = execFileSync("sh", ["-c", `kubectl() { printf '%s\\n' "$@"; }; ${command}`], { encoding: "utf8" });
+  const words = output.trimEnd().split("\n");
   expect(words.slice(0, -1)).toEqual(["-n", "a", "patch", "service", "b", "--type=merge", "-p"]);
   expect(command).toMatch(/^[ -~]+$/);
   expect(JSON.parse(words.at(-1) ?? "")).toEqual({ metadata: { annotations } });

@@ -13,7 +13,7 @@ const NO_CONTROLLER = expect.stringContaining("No controller is running");
 let program: CliRunner;
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   const pending = service("new", { told: ["PoolExhausted", "full"] });
   await program.cluster("kubeconfig", {
     ...HEALTHY_CLUSTER,

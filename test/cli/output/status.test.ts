@@ -24,11 +24,11 @@ import {
 } from "../fixtures.ts";
 
 const NOW_MS = Date.parse("2026-01-01T00:03:12Z");
-const unpainted = (_: string, text: string): string => text;
+const noColour = (_: string, text: string): string => text;
 
 test("status: prints a healthy cluster", async () => {
   const { snapshot } = await loadSubject(HEALTHY_CLUSTER, "web");
-  expect(renderStatus(buildStatus(snapshot), false, NOW_MS, unpainted).split("\n")).toEqual([
+  expect(renderStatus(buildStatus(snapshot), false, NOW_MS, noColour).split("\n")).toEqual([
     "✓ No problems found",
     "",
     "POOL  MODE                IN USE       ADDRESSES",
@@ -47,12 +47,12 @@ test("status: lists problems first, each with a remedy", async () => {
   const lists = {
     ...HEALTHY_CLUSTER,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("large", ["fd00::/64"])],
-    services: [service("web", { told: ["PoolExhausted", "full"] }), service("new")],
+    services: [service("web", { lines: ["PoolExhausted", "full"] }), service("new")],
     nodes: [node("n1"), node("n2"), node("n3")],
     leases: [speaker("n1"), speaker("n2", 300_000), controller(300_000)],
   };
   const { snapshot } = await loadSubject(lists, "web");
-  const text = renderStatus(buildStatus(snapshot), true, NOW_MS, unpainted);
+  const text = renderStatus(buildStatus(snapshot), true, NOW_MS, noColour);
   expect(text.split("\n").slice(0, 7)).toEqual([
     "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
     "    default/new",
@@ -68,12 +68,12 @@ test("status: lists problems first, each with a remedy", async () => {
 
 test("status: leaves no cell empty for an address that was never announced", async () => {
   const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, virtualips: [vip("10.0.0.10", "web")] }, "web");
-  const text = renderStatus(buildStatus(snapshot), false, NOW_MS, unpainted);
+  const text = renderStatus(buildStatus(snapshot), false, NOW_MS, noColour);
   expect(text).toMatch(/^10\.0\.0\.10 +default\/web +NoHolder( +<none>){3}$/m);
 });
 
 describe("status: a pending Service without a class or Berth's condition", () => {
-  const assigned = { ip: "10.0.0.10", told: ["Assigned", ""] } as const;
+  const assigned = { ip: "10.0.0.10", lines: ["Assigned", ""] } as const;
   const spec = { loadBalancerClass: "berth.dev/l2" };
   const problemsBeside = async (...others: readonly Json[]) => {
     const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, services: [service("theirs"), ...others] }, "theirs");
@@ -103,12 +103,12 @@ test("status: marks a drained node in every output format", async () => {
   const note = "drained: announces only if no other node can (undo with kubectl berth undrain)";
   expect(status.nodes.map(({ notes }) => notes)).toEqual([[], [note]]);
   for (const isWide of [false, true])
-    expect(renderStatus(status, isWide, NOW_MS, unpainted)).toContain(`n2    runs     0          ${note}`);
+    expect(renderStatus(status, isWide, NOW_MS, noColour)).toContain(`n2    runs     0          ${note}`);
 });
 
 test("keeps control characters in user-supplied text from reaching the terminal", () => {
   const links = [{ what: "Service", state: "broken", lines: ["\u001b[2Jgone"] }] as const;
-  const text = renderExplanation({ subject: "web\u0007", links, conclusion: "a\nb" }, unpainted);
+  const text = renderExplanation({ subject: "web\u0007", links, conclusion: "a\nb" }, noColour);
   expect(text).toBe("web\\x07\n  ✗ Service  \\x1b[2Jgone\n\n→ a\\x0ab");
   expect(formatTable(["A"], [["\u009b1m"]])).toEqual(["A", "\\x9b1m"]);
 });
@@ -141,15 +141,15 @@ describe("describes moves", () => {
 });
 
 test("watch: does not report existing addresses as moves", async () => {
-  const told: string[] = [];
+  const lines: string[] = [];
   const { promise: listed, resolve } = Promise.withResolvers<void>();
   const stop = watchMoves(fakeApiFor(HEALTHY_CLUSTER), (line) => {
-    told.push(line);
+    lines.push(line);
     if (line.includes("Watching")) resolve();
   });
   await listed;
   stop();
-  expect(told).toEqual(["Watching 1 address(es) for moves. Press Ctrl+C to stop"]);
+  expect(lines).toEqual(["Watching 1 address(es) for moves. Press Ctrl+C to stop"]);
 });
 
 describe("resolves the subject argument", () => {

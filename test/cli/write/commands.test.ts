@@ -18,13 +18,13 @@ import {
 } from "../fixtures.ts";
 
 /** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
-function scene(
+function createSession(
   changes: Lists,
   react: (lists: Record<string, readonly Json[]>, path: string) => void = () => undefined,
 ) {
   const lists: Record<string, readonly Json[]> = { ...HEALTHY_CLUSTER, ...changes };
   const written: string[] = [];
-  const told: string[] = [];
+  const printed: string[] = [];
   const patch: KubeApi["patch"] = async (path, _type, body) => {
     written.push(
       `${path.split("/").slice(-2).join("/")} ${JSON.stringify(fields(fields(body)["metadata"])["annotations"])}`,
@@ -45,31 +45,31 @@ function scene(
     forward,
     sleep: async () => undefined,
   };
-  return { session, written, told, tell: (line: string) => void told.push(line) };
+  return { session, written, printed, print: (line: string) => void printed.push(line) };
 }
 
 const drained = (name: string) => node(name, {}, { "berth.dev/drained": "" });
 const MOVED = { virtualips: [vip("10.0.0.10", "web", { holder: "n2" })] };
 
 test("move: ties the request to the observed holder record and reports when the move is done", async () => {
-  const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
-  await moveAddresses(session, "web", "n2", tell);
+  const { session, written, printed, print } = createSession({}, (lists) => Object.assign(lists, MOVED));
+  await moveAddresses(session, "web", "n2", print);
   expect(written).toEqual(['virtualips/10.0.0.10 {"berth.dev/move-to":"n2/1"}']);
-  expect(told).toEqual(["10.0.0.10: n1 → n2"]);
+  expect(printed).toEqual(["10.0.0.10: n1 → n2"]);
 });
 
 test.each([
   ["rejects an unknown node", "web", "n9", 'node "n9" not found. Available: n1, n2'],
   ["rejects a Service without an address", "bare", "n2", "bare has no assigned address to move"],
 ])("move: %s", async (_, what, to, problem) => {
-  const { session, written, tell } = scene({ services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")] });
-  await expect(moveAddresses(session, what, to, tell)).rejects.toThrow(problem);
+  const { session, written, print } = createSession({ services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")] });
+  await expect(moveAddresses(session, what, to, print)).rejects.toThrow(problem);
   expect(written).toEqual([]);
 });
 
 test("move: rejects a drained node", async () => {
-  const { session, written, tell } = scene({ nodes: [node("n1"), drained("n2")] });
-  await expect(moveAddresses(session, "web", "n2", tell)).rejects.toThrow("First run: kubectl berth undrain n2");
+  const { session, written, print } = createSession({ nodes: [node("n1"), drained("n2")] });
+  await expect(moveAddresses(session, "web", "n2", print)).rejects.toThrow("First run: kubectl berth undrain n2");
   expect(written).toEqual([]);
 });
 
@@ -84,14 +84,14 @@ describe("move: a request that is not carried out", () => {
   function stuck(request: string, sleep: Session["sleep"] = async () => undefined, canRemove = true) {
     const held = fields(vip("10.0.0.10", "web", { holder: "n1" }));
     const metadata = { ...fields(held["metadata"]), annotations: { "berth.dev/move-to": request } };
-    const { session, tell } = scene({ virtualips: [{ ...held, metadata }] });
+    const { session, print } = createSession({ virtualips: [{ ...held, metadata }] });
     const removals: Json[] = [];
     const patch: KubeApi["patch"] = async (_path, type, body) => {
       if (type === "json" && !canRemove) throw new Error("connection lost");
       if (type === "json") removals.push(body);
       return body;
     };
-    return { removals, done: moveAddresses({ ...session, sleep, api: { ...session.api, patch } }, "web", "n2", tell) };
+    return { removals, done: moveAddresses({ ...session, sleep, api: { ...session.api, patch } }, "web", "n2", print) };
   }
 
   test.each([
@@ -118,25 +118,25 @@ describe("move: a request that is not carried out", () => {
 });
 
 test("drain marks the node and undrain removes the mark", async () => {
-  const { session, written, told, tell } = scene({}, (lists) => Object.assign(lists, MOVED));
-  await drainNode(session, "n1", tell);
-  await undrainNode(session, "n1", tell);
+  const { session, written, printed, print } = createSession({}, (lists) => Object.assign(lists, MOVED));
+  await drainNode(session, "n1", print);
+  await undrainNode(session, "n1", print);
   expect(written).toEqual([
     expect.stringMatching(/^nodes\/n1 \{"berth.dev\/drained":"2/),
     'nodes/n1 {"berth.dev/drained":null}',
   ]);
-  expect(told).toEqual(["node/n1 drained", "node/n1 undrained"]);
+  expect(printed).toEqual(["node/n1 drained", "node/n1 undrained"]);
 });
 
 test("pin: makes each Service request its current address", async () => {
-  const { session, written, told, tell } = scene({
+  const { session, written, printed, print } = createSession({
     services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
   });
-  await pinAddresses(session, false, tell);
+  await pinAddresses(session, false, print);
   expect(written).toEqual(['services/web {"berth.dev/ips":"10.0.0.10"}']);
-  expect(told).toEqual(["default/web pinned to 10.0.0.10"]);
-  const elsewhere = scene({});
-  await pinAddresses({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.tell);
+  expect(printed).toEqual(["default/web pinned to 10.0.0.10"]);
+  const elsewhere = createSession({});
+  await pinAddresses({ ...elsewhere.session, namespace: "shop" }, false, elsewhere.print);
   expect(elsewhere.written).toEqual([]);
 });
 
@@ -144,7 +144,7 @@ test("renumber: moves Services that are outside the pool, unless they request th
   const named = service("named", {
     ip: "10.0.0.11",
     annotations: { "berth.dev/ips": "10.0.0.11" },
-    told: ["Assigned", ""],
+    printed: ["Assigned", ""],
   });
   const changes = {
     ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])],
@@ -153,53 +153,53 @@ test("renumber: moves Services that are outside the pool, unless they request th
     nodes: [node("n1")],
     leases: [speaker("n1")],
   };
-  const { session, written, told, tell } = scene(changes, (lists) => {
+  const { session, written, printed, print } = createSession(changes, (lists) => {
     lists["virtualips"] = [vip("192.168.5.10", "web"), vip("10.0.0.11", "named", { holder: "n1" })];
   });
-  await renumberPool(session, "lan", tell);
+  await renumberPool(session, "lan", print);
   expect(written).toEqual([expect.stringMatching(/^services\/web \{"berth.dev\/renumber":"2/)]);
-  expect(told).toEqual([
+  expect(printed).toEqual([
     "default/named not renumbered: it requests its address explicitly. Change the annotation or field that requests it",
     "default/web: 10.0.0.10 → 192.168.5.10",
   ]);
-  await expect(renumberPool(session, "wan", tell)).rejects.toThrow('IPPool "wan" not found. Available: lan');
+  await expect(renumberPool(session, "wan", print)).rejects.toThrow('IPPool "wan" not found. Available: lan');
 });
 
 test("renumber: fails if a Service still has its old address at the end", async () => {
-  const { session, told, tell } = scene({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
-  await expect(renumberPool(session, "lan", tell)).rejects.toThrow(
+  const { session, printed, print } = createSession({ ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])] });
+  await expect(renumberPool(session, "lan", print)).rejects.toThrow(
     "timed out after 60 s waiting for a new address for default/web",
   );
-  expect(told).toEqual([]);
+  expect(printed).toEqual([]);
 });
 
 test("drain: fails if an address stays although another node is eligible", async () => {
-  const { session, told, tell } = scene({ nodes: [drained("n1"), node("n2")] });
-  await expect(drainNode(session, "n1", tell)).rejects.toThrow(
+  const { session, printed, print } = createSession({ nodes: [drained("n1"), node("n2")] });
+  await expect(drainNode(session, "n1", print)).rejects.toThrow(
     'timed out waiting for node "n1" to hand over 10.0.0.10',
   );
-  expect(told).toEqual([]);
+  expect(printed).toEqual([]);
 });
 
 test.each([
   ["there is no other node", [drained("n1")]],
   ["the others are drained too", [drained("n1"), drained("n2")]],
 ])("drain: an address stays where %s", async (_, nodes) => {
-  const { session, told, tell } = scene({ nodes });
-  await drainNode(session, "n1", tell);
-  expect(told).toEqual(["node/n1 still announces 10.0.0.10: no other node is eligible"]);
+  const { session, printed, print } = createSession({ nodes });
+  await drainNode(session, "n1", print);
+  expect(printed).toEqual(["node/n1 still announces 10.0.0.10: no other node is eligible"]);
 });
 
 test.each<readonly [string, ServiceParts]>([
   ["another address", { annotations: { "berth.dev/ips": "10.0.0.11" } }],
   ["another address in spec.loadBalancerIP", { spec: { loadBalancerIP: "10.0.0.11" } }],
   ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
-  ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
+  ["another pool", { annotations: { "berth.dev/pool": "wan" }, printed: ["RequestNotMet", ""] }],
 ])("pin: skips and reports a Service that requests %s", async (_, parts) => {
-  const { session, written, told, tell } = scene({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
-  await pinAddresses(session, false, tell);
+  const { session, written, printed, print } = createSession({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
+  await pinAddresses(session, false, print);
   expect(written).toEqual([]);
-  expect(told).toEqual([expect.stringContaining("default/web not pinned")]);
+  expect(printed).toEqual([expect.stringContaining("default/web not pinned")]);
 });
 
 test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
@@ -212,21 +212,21 @@ test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
     services: [service("web", { annotations, spec: { ipFamilies: ["IPv4", "IPv6"] } })],
     virtualips: [vip("10.0.0.10", "web"), vip("fd0a::1", "web")],
   };
-  const { session, written, told, tell } = scene(changes, (lists) => {
+  const { session, written, printed, print } = createSession(changes, (lists) => {
     lists["virtualips"] = [vip(v4, "web"), vip("fd0b::1", "web")];
   });
-  await renumberPool(session, "lan", tell);
+  await renumberPool(session, "lan", print);
   expect(written).toEqual([expect.stringMatching(value)]);
-  expect(told).toEqual([`default/web: 10.0.0.10, fd0a::1 → ${v4}, fd0b::1`]);
+  expect(printed).toEqual([`default/web: 10.0.0.10, fd0a::1 → ${v4}, fd0b::1`]);
 });
 
 test("renumber accepts a deleted pool whose addresses are still in use", async () => {
-  const { session, told, tell } = scene({ ippools: [pool("new", ["10.0.0.20"])] }, (lists) => {
+  const { session, printed, print } = createSession({ ippools: [pool("new", ["10.0.0.20"])] }, (lists) => {
     const moved = fields(vip("10.0.0.20", "web"));
     lists["virtualips"] = [{ ...moved, spec: { ...fields(moved["spec"]), pool: "new" } }];
   });
-  await renumberPool(session, "lan", tell);
-  expect(told).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
+  await renumberPool(session, "lan", print);
+  expect(printed).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);
 });
 
 describe("a Ready node whose speaker is not renewing its Lease", () => {
@@ -234,15 +234,15 @@ describe("a Ready node whose speaker is not renewing its Lease", () => {
   const leases = [speaker("n1", 20_000), speaker("n2")];
 
   test("drain names the likely cause", async () => {
-    const { session, tell } = scene({ leases, nodes: [drained("n1"), node("n2")] });
-    await expect(drainNode(session, "n1", tell)).rejects.toThrow(CAUSE);
+    const { session, print } = createSession({ leases, nodes: [drained("n1"), node("n2")] });
+    await expect(drainNode(session, "n1", print)).rejects.toThrow(CAUSE);
   });
 
   test.each([
     ["from", "n1", "n2"],
     ["to", "n2", "n1"],
   ])("a move %s it names the likely cause", async (_, holder, target) => {
-    const { session, tell } = scene({ leases, virtualips: [vip("10.0.0.10", "web", { holder })] });
-    await expect(moveAddresses(session, "web", target, tell)).rejects.toThrow(CAUSE);
+    const { session, print } = createSession({ leases, virtualips: [vip("10.0.0.10", "web", { holder })] });
+    await expect(moveAddresses(session, "web", target, print)).rejects.toThrow(CAUSE);
   });
 });

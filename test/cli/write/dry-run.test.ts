@@ -16,7 +16,7 @@ let program: CliRunner;
 let server: FakeServer;
 
 beforeAll(async () => {
-  program = await CliRunner.lay();
+  program = await CliRunner.build();
   server = await program.cluster("kubeconfig", CLUSTER);
   await program.cluster("read-only", CLUSTER, { refused: ["PATCH"] });
   await program.cluster("one-node", { ...CLUSTER, nodes: [node("n1")] });
