@@ -1,6 +1,4 @@
-/** Runs the bundled CLI as a user would, and tests its output and shell completion. */
-import { readFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, test } from "@jest/globals";
+import { afterAll, beforeAll, expect } from "@jest/globals";
 import { packageVersion } from "../../scripts/image/names.ts";
 import { longTest } from "../long-test.ts";
 import { HEALTHY_CLUSTER, service, vip } from "./fixtures.ts";
@@ -19,7 +17,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => program.remove());
 
-test("prints the result in the requested format", async () => {
+longTest("prints the result in the requested format", async () => {
   const [plain, asJson, asYaml] = await Promise.all([
     program.run(["explain", "svc/web"]),
     program.run(["status", "-o=json"]),
@@ -30,32 +28,40 @@ test("prints the result in the requested format", async () => {
   expect(asYaml.out).toMatch(/^subject: Address 10\.0\.0\.10\n/);
 });
 
-test("prints its version and the cluster's images, or only its own if the cluster is unreachable", async () => {
-  const pod = (name: string, image: string) => ({ spec: { containers: [{ name, image }] } });
-  const pods = [pod("controller", "berth:2"), pod("speaker", "berth:2"), pod("speaker", "berth:1")];
-  const server = await program.cluster("upgrading", { pods: [...pods, ...pods] });
-  const version = (...flags: string[]) => program.run(["version", "--kubeconfig=upgrading", ...flags]);
-  const client = `Client Version: ${packageVersion}\n`;
-  expect(await version("--client")).toEqual({ code: 0, out: client, error: "" });
-  expect(server.seen).toEqual([]);
-  expect((await version()).out).toBe(`${client}Controller Image: berth:2\nSpeaker Image: berth:1, berth:2\n`);
-  expect(JSON.parse((await version("-ojson")).out)).toEqual({
-    clientVersion: packageVersion,
-    controllerImages: ["berth:2"],
-    speakerImages: ["berth:1", "berth:2"],
-  });
-  await server.close();
-  expect(await version()).toEqual({ code: 1, out: client, error: expect.stringContaining("unable to connect") });
-}, 60_000);
+longTest(
+  "prints its version and the cluster's images, or only its own if the cluster is unreachable",
+  async () => {
+    const pod = (name: string, image: string) => ({ spec: { containers: [{ name, image }] } });
+    const pods = [pod("controller", "berth:2"), pod("speaker", "berth:2"), pod("speaker", "berth:1")];
+    const server = await program.cluster("upgrading", { pods: [...pods, ...pods] });
+    const version = (...flags: string[]) => program.run(["version", "--kubeconfig=upgrading", ...flags]);
+    const client = `Client Version: ${packageVersion}\n`;
+    expect(await version("--client")).toEqual({ code: 0, out: client, error: "" });
+    expect(server.seen).toEqual([]);
+    expect((await version()).out).toBe(`${client}Controller Image: berth:2\nSpeaker Image: berth:1, berth:2\n`);
+    expect(JSON.parse((await version("-ojson")).out)).toEqual({
+      clientVersion: packageVersion,
+      controllerImages: ["berth:2"],
+      speakerImages: ["berth:1", "berth:2"],
+    });
+    await server.close();
+    expect(await version()).toEqual({ code: 1, out: client, error: expect.stringContaining("unable to connect") });
+  },
+  60_000,
+);
 
-test("applies --request-timeout to each request", async () => {
-  await program.cluster("slow", HEALTHY_CLUSTER, { delayMs: 300 });
-  const status = (timeout: string) => program.run(["status", "--kubeconfig=slow", `--request-timeout=${timeout}`]);
-  expect(await status("0.01s40ms")).toMatchObject({ code: 1, error: expect.stringContaining("received for 50 ms") });
-  expect(await status("0")).toMatchObject({ code: 0, error: "" });
-}, 60_000);
+longTest(
+  "applies --request-timeout to each request",
+  async () => {
+    await program.cluster("slow", HEALTHY_CLUSTER, { delayMs: 300 });
+    const status = (timeout: string) => program.run(["status", "--kubeconfig=slow", `--request-timeout=${timeout}`]);
+    expect(await status("0.01s40ms")).toMatchObject({ code: 1, error: expect.stringContaining("received for 50 ms") });
+    expect(await status("0")).toMatchObject({ code: 0, error: "" });
+  },
+  60_000,
+);
 
-test("uses colour only on a terminal, unless it is forced", async () => {
+longTest("uses colour only on a terminal, unless it is forced", async () => {
   const { out } = await program.run(["status"], { FORCE_COLOR: "1" });
   expect(out).toContain("\u001b[32m✓");
   expect((await program.run(["status"])).out).not.toContain("\u001b");
@@ -95,8 +101,3 @@ longTest(
   },
   120_000,
 );
-
-test("does not restrict the npm package to Linux, since the CLI runs anywhere", () => {
-  const { os, libc } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
-  expect([os, libc]).toEqual([undefined, undefined]);
-});

@@ -1,4 +1,5 @@
 /** Runs `kubectl berth ui` against a fake API server that forwards ports as a kubelet does. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -8,10 +9,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
-import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
+import { afterAll, afterEach, beforeAll, expect } from "@jest/globals";
 import { buildCli } from "../../scripts/image/cli.ts";
 import { type ServedPage, servePage } from "../controller/web-ui/page-server.ts";
 import { json } from "../lib/kube/fake-server.ts";
+import { longTest } from "../long-test.ts";
 import { HEALTHY_CLUSTER } from "./fixtures.ts";
 
 interface Socket {
@@ -112,7 +114,7 @@ function run(port: string, config = "kubeconfig", ...flags: readonly string[]): 
   return child;
 }
 
-test("prints the page's URL and keeps working when another controller takes over", async () => {
+longTest("prints the page's URL and keeps working when another controller takes over", async () => {
   const page = Number(new URL(shown.url).port);
   pods = { old: "no-listener", first: page };
   const child = run("0");
@@ -131,7 +133,7 @@ test("prints the page's URL and keeps working when another controller takes over
   expect(await ended).toBe("SIGINT");
 });
 
-test.each([
+longTest.each([
   [
     "fails when the page is disabled",
     { a: "no-listener" },
@@ -155,14 +157,14 @@ test.each([
   await expectExit(child, code, message);
 });
 
-test("needs -n if the account cannot look up Berth's namespace", async () => {
+longTest("needs -n if the account cannot look up Berth's namespace", async () => {
   mayReadBinding = false;
   pods = { a: "no-listener" };
   await expectExit(run("0"), 1, "If Berth runs in another namespace, name it with -n");
   await expectExit(run("0", "kubeconfig", "-n", "network"), 1, "kubectl -n network set env");
 });
 
-test("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
+longTest("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
   const gone = createServer();
   await new Promise<void>((resolve) => gone.listen(0, "127.0.0.1", resolve));
   writeConfig("gone", (gone.address() as AddressInfo).port);

@@ -49,7 +49,12 @@ describe("reports user errors", () => {
   async function expectAll(cases: readonly Case[]): Promise<void> {
     const results = await program.runAll(cases.map(([args]) => args));
     const actual = results.map(({ code, out, error }, at) => ({ args: cases[at]?.[0], code, out, error }));
-    const expected = cases.map(([args, code, message]) => ({ args, code, out: "", error: expect.stringContaining(message) }));
+    const expected = cases.map(([args, code, message]) => ({
+      args,
+      code,
+      out: "",
+      error: expect.stringContaining(message),
+    }));
     expect(actual).toEqual(expected);
     for (const { error } of results) expect(error).toMatch(/^error: [^\n]+\n(\(Did you mean [^\n]+\n)?$/);
   }

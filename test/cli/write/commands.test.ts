@@ -62,7 +62,9 @@ test.each([
   ["rejects an unknown node", "web", "n9", 'node "n9" not found. Available: n1, n2'],
   ["rejects a Service without an address", "bare", "n2", "bare has no assigned address to move"],
 ])("move: %s", async (_, what, to, problem) => {
-  const { session, written, print } = createSession({ services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")] });
+  const { session, written, print } = createSession({
+    services: [...(HEALTHY_CLUSTER["services"] ?? []), service("bare")],
+  });
   await expect(moveAddresses(session, what, to, print)).rejects.toThrow(problem);
   expect(written).toEqual([]);
 });
@@ -196,7 +198,9 @@ test.each<readonly [string, ServiceParts]>([
   ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
   ["another pool", { annotations: { "berth.dev/pool": "wan" }, printed: ["RequestNotMet", ""] }],
 ])("pin: skips and reports a Service that requests %s", async (_, parts) => {
-  const { session, written, printed, print } = createSession({ services: [service("web", { ip: "10.0.0.10", ...parts })] });
+  const { session, written, printed, print } = createSession({
+    services: [service("web", { ip: "10.0.0.10", ...parts })],
+  });
   await pinAddresses(session, false, print);
   expect(written).toEqual([]);
   expect(printed).toEqual([expect.stringContaining("default/web not pinned")]);
