@@ -53,6 +53,9 @@ const LINK_LOCAL_6: IpRange = parseRangeOrThrow("fe80::/10");
 /**
  * The usable interfaces of this node: broadcast Ethernet links that are not part of another device (a bridge or bond is
  * used, its ports are not). Sorted by the lowest route metric of their addresses, then by index.
+ *
+ * Two kinds probably do not work, judging by the kernel's source. An ipvlan passes traffic for Service addresses to its
+ * parent interface, and a VLAN with `reorder_hdr off` keeps the tag in the frame.
  */
 export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo[] {
   return links

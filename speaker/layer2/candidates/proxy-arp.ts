@@ -3,8 +3,9 @@
  * speaker/host/proxy-arp.ts). Such replies draw clients away from the holder. With externalTrafficPolicy Local, the
  * traffic of those clients is dropped.
  *
- * Proxy ARP is only reported to the user, and never bars a node from announcing. The detection can be wrong, because we
- * read only the main routing table, and a wrong guess must not stop an address from being announced.
+ * Proxy ARP is only reported to the user, and never bars a node from announcing. The detection can be wrong, because
+ * only the default route and the best route to the interface's subnet in the main routing table are inspected. A wrong
+ * guess must not stop an address from being announced.
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import { interfacesForAddress, isInConnectedSubnet, type NodeInterface } from "./interfaces.ts";

@@ -12,6 +12,11 @@
  *
  * A port that has been dead since before this node got its first reply is not detected, because that looks like a
  * healthy node alone on its segment.
+ *
+ * Isolation is not detected either if nodes have no address on the interface and arp_ignore is set, as by kube-proxy's
+ * strictARP. Nodes then reply only for the IPv4 Service addresses that they hold. A disconnected holder that still
+ * renews its Lease is replaced only if it holds such an address and a witness holds another. IPv6 link-local addresses
+ * remove this limit.
  */
 import { canProbeNodeAddress, type Target } from "./target.ts";
 import type { DetectorEffect } from "./types.ts";

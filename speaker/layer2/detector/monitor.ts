@@ -66,6 +66,10 @@ export function tickTarget(context: TargetContext): void {
  * Whether the target is gone but may only be paused, like a suspended VM. When it wakes it goes on replying for
  * addresses that other nodes have since taken over. It is therefore probed more often, to notice its return within a
  * second on a segment of any size.
+ *
+ * After PAUSE_MAX_MS, or if this speaker restarted during the pause, it gets only the usual keepalives: 0.1 s apart per
+ * target, and at least a second. During an API outage, the resumed node replies for its former addresses until that
+ * probe.
  */
 function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
   return reported?.kind === "gone" && lossStreak.count > 0 && now < lossStreak.sinceMs + PAUSE_MAX_MS;

@@ -13,9 +13,10 @@ export const BURST_INTERVAL_MS = 10;
 export const REPLY_TIMEOUT_MIN_MS = 50;
 export const REPLY_TIMEOUT_MAX_MS = 1_000;
 /**
- * Consecutive lost probes that lead to a verdict. In simulation, with 20 % loss in each direction, one watcher reaches
- * a false verdict on one target every 8 to 15 days. With the intervals above, a dead node is detected after 240 to 340
- * ms, depending on when between two probes it dies (over 200 such moments: p50 292 ms, p99 339 ms).
+ * Consecutive lost probes that lead to a verdict. Fewer would move addresses on a lossy link. In simulation, with 20 %
+ * loss in each direction, one watcher reaches a false verdict on one target every 8 to 15 days. With the intervals
+ * above, a dead node is detected after 240 to 340 ms, depending on when between two probes it dies (over 200 such
+ * moments: p50 292 ms, p99 339 ms).
  */
 export const LOSSES_FOR_VERDICT = 16;
 /** The fifth probe of a burst is broadcast and serves as an alarm: other nodes that receive it probe the target too. */

@@ -1,6 +1,9 @@
 /**
  * Decides whether the holder has failed, and when it is this node's turn to replace it. The failure detector's verdict
  * decides. Where probing cannot tell, the holder's Lease does.
+ *
+ * If a node takes over during an API outage and then fails too, only the peers that saw its announcement detect that
+ * second failure.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";

@@ -52,7 +52,8 @@ function isWaitingForJoiningNode(context: ElectionContext): boolean {
 
 /**
  * Hands over at once to the candidate that a user named in the move-to annotation, unless it is isolated, or is drained
- * while another candidate is not.
+ * while another candidate is not. A speaker that reconnects to the API server may carry out a move that was cancelled
+ * meanwhile.
  */
 function handOverIfRequested(context: ElectionContext): boolean {
   if (!context.placement.candidates.has(context.state.moveTo ?? "")) return false;

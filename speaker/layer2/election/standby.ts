@@ -87,7 +87,7 @@ function planClaim(context: ElectionContext, sinceMs: number): ClaimPlan | undef
   if (record === undefined) return planUnheldClaim(context, "first-holder", sinceMs);
   if (record.node === "") return planUnheldClaim(context, "holder-released", sinceMs);
   // The record names a previous speaker on this node. The kernel still forwards and connections are intact, so this
-  // node is the best choice.
+  // node is the best choice. It probes first, in case a peer announces the address, and claims it under a new epoch.
   if (record.node === context.view.node) return { reason: "same-node-restart", notBeforeMs: sinceMs, probeFirst: true };
   // No other host replies to this node, so its own link may be broken.
   if (isIsolated(context)) return undefined;

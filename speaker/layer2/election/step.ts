@@ -1,6 +1,6 @@
 /**
- * The election of one address's holder, as a pure state machine. docs/election.md describes the protocol and defines
- * its terms.
+ * The election of one address's holder, as a pure state machine. docs/architecture.md describes the protocol and
+ * defines its terms.
  *
  * Each step applies one input to the state and then decides from the whole state, whatever the input was. So a lost or
  * repeated input can delay a decision but not change it. A step has three phases, which share one ElectionContext:

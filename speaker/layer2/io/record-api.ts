@@ -47,6 +47,8 @@ export async function readRecord(api: KubeApi, name: string): Promise<RecordResp
  * Without a record there is no epoch to test, and `test` cannot check that a field is absent, so the patch tests the
  * resourceVersion instead. That way two first writers cannot both succeed, and adding a whole `status` cannot erase one
  * that was written in the meantime.
+ *
+ * The CRD also rejects a lower epoch, another node under the same epoch, and removal of the record.
  */
 export function compareAndSetPatch(effect: CompareAndSet, nowText: string): Json {
   const holder = holderJson({ ...effect.holder, since: nowText });

@@ -9,6 +9,10 @@
  *
  * Without a ring, each holder's three watchers could be chosen by hashing pairs of node names. That would limit the
  * probes that a holder receives, but one node could end up watching many holders.
+ *
+ * For 10 s after speakers leave the layer 2 group, and during a rollback to a version without it, the ring includes
+ * speakers that do not probe. If a holder's three watchers are all among them, only Lease expiry reveals its death. The
+ * same holds for 2 s after an interface is added to a pool's `l2.interfaces`.
  */
 
 import type { NodeInterface } from "../candidates/interfaces.ts";

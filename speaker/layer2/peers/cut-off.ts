@@ -8,6 +8,8 @@
  * The Node's Ready condition takes 50 s to show the difference, so this node reads the kubelet's Lease. It does so only
  * while a peer with an expired Lease replies for an address. Watching the kubelets' Leases would add API traffic that
  * grows with the square of the number of nodes.
+ *
+ * Deleted rules are therefore noticed only in layer 2, and only if the speaker loses the API server with them.
  */
 import { type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import type { Peers } from "./peers.ts";

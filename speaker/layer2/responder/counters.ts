@@ -1,4 +1,9 @@
-/** The worker's counters. The names are metric label values, so they form a fixed list. */
+/**
+ * The worker's counters. The names are metric label values, so they form a fixed list.
+ *
+ * The reasons that start with `arp-`, `ip6-`, `nd-`, `mld-` or `ethernet-` mostly mean that a frame was malformed
+ * (drops.ts has the list). Such frames are logged at most once a minute, with the last sender's MAC.
+ */
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Probes the free pool addresses that the controller will allocate next, to find those used by foreign hosts. Each
  * speaker publishes its results in its Lease, where the controller reads them. Probing only when a Service arrives
- * would delay each Service by 300 ms, or indefinitely if no speaker can probe.
+ * would delay each Service by 300 ms, or indefinitely if no speaker can probe. Allocation does not wait for the scan.
  *
  * The controller lists the next addresses in its own Lease. If speakers read the IPPools instead, they would need
  * another RBAC permission and a copy of the allocator's rules, and would receive every change to the usage counts in a

@@ -7,6 +7,8 @@
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
  *        └── main thread unresponsive for 3 s ─────────────────────────────▶ fenced ──resume──▶ running
  *
+ * Requests that arrive during a gap get no reply, and the client retries a second later.
+ *
  * Times are milliseconds of CLOCK_BOOTTIME, which keeps counting while the machine is suspended.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
