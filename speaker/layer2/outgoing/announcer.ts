@@ -51,7 +51,6 @@ interface InterfaceQueue {
 }
 
 export interface AnnouncerState {
-  readonly framesPerSecond: number;
   /** Keyed by interface name. A queue is removed once it is idle. */
   readonly queues: ReadonlyMap<string, InterfaceQueue>;
 }
@@ -81,19 +80,19 @@ export interface AnnouncerStep {
   readonly wakeAt: number | undefined;
 }
 
-export function createAnnouncer(framesPerSecond = FRAMES_PER_SECOND): AnnouncerState {
-  return { framesPerSecond, queues: new Map() };
+export function createAnnouncer(): AnnouncerState {
+  return { queues: new Map() };
 }
 
 /** Updates the schedule or, on `tick`, sends what is due. `now` is in monotonic milliseconds. */
 export function stepAnnouncer(state: AnnouncerState, input: AnnouncerInput, now: number): AnnouncerStep {
   switch (input.type) {
     case "plan":
-      return { state: { ...state, queues: scheduleRounds(state, input.entries, now) }, effects: [], wakeAt: now };
+      return { state: { queues: scheduleRounds(state, input.entries, now) }, effects: [], wakeAt: now };
     case "keep":
-      return { state: { ...state, queues: filterEntries(state.queues, input.held) }, effects: [], wakeAt: now };
+      return { state: { queues: filterEntries(state.queues, input.held) }, effects: [], wakeAt: now };
     case "clear":
-      return { state: { ...state, queues: filterEntries(state.queues, () => false) }, effects: [], wakeAt: now };
+      return { state: { queues: filterEntries(state.queues, () => false) }, effects: [], wakeAt: now };
     case "tick":
       return sendDueFrames(state, now);
     default:
@@ -114,7 +113,7 @@ function sendDueFrames(state: AnnouncerState, now: number): AnnouncerStep {
     const next = nextWakeAt(queue, now);
     if (wakeAt === undefined || next < wakeAt) wakeAt = next;
   }
-  return { state: { ...state, queues }, effects, wakeAt };
+  return { state: { queues }, effects, wakeAt };
 }
 
 function scheduleRounds(
@@ -132,7 +131,7 @@ function scheduleRounds(
   const byInterface = Map.groupBy(requested.values(), (entry) => entry.interface);
   for (const [name, group] of byInterface) {
     const queue = planned.get(name) ?? {
-      bucket: createTokenBucket(state.framesPerSecond, BURST_FRAMES, now),
+      bucket: createTokenBucket(FRAMES_PER_SECOND, BURST_FRAMES, now),
       batches: [],
     };
     const batch: PlannedRound = { dueAt: now, round: 0, isReplyForm: false, entries: group };
