@@ -146,14 +146,18 @@ describe("hard rules report the reason for each exclusion", () => {
 });
 
 describe("an isolated node", () => {
-  const hearing = (name: string, eth: boolean | undefined, changes: Changes = {}) =>
+  const withConnectivity = (name: string, eth: boolean | undefined, changes: Changes = {}) =>
     node(name, { ...changes, speaker: { connectivity: eth === undefined ? {} : { eth0: eth } } });
   const order = (...nodes: readonly ClusterNode[]) => rankCandidates(address(), nodes).ordered.map((one) => one.node);
   const [first = "", second = "", third = ""] = rendezvousOrder("10.0.0.100", ["n1", "n2", "n3"]);
 
   test("comes last if another node is connected, behind nodes demoted for other reasons", () => {
     const notReady = { node: { ready: false } };
-    const nodes = [hearing(first, false), hearing(second, true, notReady), hearing(third, undefined)];
+    const nodes = [
+      withConnectivity(first, false),
+      withConnectivity(second, true, notReady),
+      withConnectivity(third, undefined),
+    ];
     expect(order(...nodes)).toEqual([third, second, first]);
     const { ordered } = rankCandidates(address(), nodes);
     expect(ordered.map(({ isolated, demoted }) => [isolated, demoted])).toEqual([
@@ -167,23 +171,26 @@ describe("an isolated node", () => {
     ["all nodes are isolated", [false, false, false]],
     ["the others' connectivity is unknown, as with older speakers", [false, undefined, undefined]],
     ["all hear", [true, true, true]],
-  ])("keeps its normal position when %s", (_, told) => {
-    const nodes = [first, second, third].map((name, at) => hearing(name, told[at]));
+  ])("keeps its normal position when %s", (_, peers) => {
+    const nodes = [first, second, third].map((name, at) => withConnectivity(name, peers[at]));
     expect(order(...nodes)).toEqual([first, second, third]);
     expect(rankCandidates(address(), nodes).ordered.filter(({ demoted }) => demoted)).toEqual([]);
   });
 
   test("is not demoted in favour of a connected node that is ineligible", () => {
     const excluded = { node: { outOfService: true } };
-    expect(order(hearing(first, false), hearing(second, true, excluded), hearing(third, undefined))).toEqual([
-      first,
-      third,
-    ]);
+    expect(
+      order(
+        withConnectivity(first, false),
+        withConnectivity(second, true, excluded),
+        withConnectivity(third, undefined),
+      ),
+    ).toEqual([first, third]);
   });
 
   test("is judged only by the interface that would carry the address", () => {
     const other = node(first, { speaker: { connectivity: { eth1: false } } });
-    expect(order(other, hearing(second, true))).toEqual([first, second]);
+    expect(order(other, withConnectivity(second, true))).toEqual([first, second]);
   });
 });
 

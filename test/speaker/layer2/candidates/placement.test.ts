@@ -98,11 +98,11 @@ describe("the interfaces that a node publishes", () => {
       own("169.254.1.1", 16),
     ];
     const virtual = { broadcast: false, addresses: [own("10.0.1.200", 32)] };
-    const told = (links: readonly Link[]) => usableInterfaces(links).map((one) => one.addresses);
+    const published = (links: readonly Link[]) => usableInterfaces(links).map((one) => one.addresses);
     const links = [link("lo", 1, virtual), link("eth0", 2, { addresses }), link("kube-ipvs0", 3, virtual)];
-    expect(told(links)).toEqual([["10.0.1.50", "10.0.1.7", "fd99::7", "fd99::8"]]);
+    expect(published(links)).toEqual([["10.0.1.50", "10.0.1.7", "fd99::7", "fd99::8"]]);
     const many = Array.from({ length: 100 }, (_, index) => own(`10.0.1.${index + 100}`, 32));
-    expect(told([link("eth0", 1, { addresses: many })])).toEqual([many.slice(0, 64).map((one) => one.address)]);
+    expect(published([link("eth0", 1, { addresses: many })])).toEqual([many.slice(0, 64).map((one) => one.address)]);
   });
 });
 

@@ -99,9 +99,9 @@ describe("the name of a segment", () => {
   });
 
   test("forgets a removed node after an hour, and detects it again when it returns", () => {
-    const lease = (node: string, revision: number): SpeakerInput => ({
+    const lease = (node: string, resourceVersion: number): SpeakerInput => ({
       type: "lease",
-      input: { type: "lease", lease: speakerLease(node, `i-${node}`, revision) },
+      input: { type: "lease", lease: speakerLease(node, `i-${node}`, resourceVersion) },
     });
     const heard: SpeakerInput = { type: "worker", message: { type: "peer-reached", node: "n0", interface: "eth0" } };
     const links: SpeakerInput = { type: "worker", message: { type: "links", links: [link("n1", true)] } };
@@ -204,8 +204,8 @@ describe("an address whose pool names two interfaces", () => {
     );
     expect(sentToWorker(read)).toEqual([]);
     const won = { ...moved, meta: { ...moved.meta, resourceVersion: "12" }, holder: { ...vip.holder, ...holder } };
-    const answering = on(read, { type: "written", name: ADDRESS, epoch: 4, result: { kind: "ok", vip: won } });
-    expect(sentToWorker(answering)).toEqual(["table eth1", "announce eth1"]);
+    const announcing = on(read, { type: "written", name: ADDRESS, epoch: 4, result: { kind: "ok", vip: won } });
+    expect(sentToWorker(announcing)).toEqual(["table eth1", "announce eth1"]);
   });
 
   test("is announced again, on the recorded interface only, when both turn out to share a segment", () => {
@@ -234,14 +234,14 @@ describe("an address whose pool names two interfaces", () => {
   });
 
   test("is defended and re-announced on both", () => {
-    const stranger = worker({
+    const foreignAnnouncement = worker({
       type: "heard",
       address: ADDRESS,
       interface: "eth1",
       mac: "de:ad:00:00:00:01",
       kind: "announcement",
     });
-    const heard = on(both, stranger);
+    const heard = on(both, foreignAnnouncement);
     now += 2_500;
     expect(sentToWorker(on(heard))).toEqual(["announce eth0", "announce eth1"]);
   });

@@ -17,7 +17,7 @@ describe("the alarm (a broadcast probe)", () => {
   });
 
   test("a node that receives it probes the target itself, reports once and stops", () => {
-    const { segment, silent } = createSegment({ stations: bystander });
+    const { segment, silent } = createSegment({ targets: bystander });
     segment.run(3_000);
     silent.add("a");
     segment.run(5_000);
@@ -36,19 +36,19 @@ describe("the alarm (a broadcast probe)", () => {
     "%s: pauses, then probes three times within the speaker's two-second grace period; a reply ends the verdict",
     (kind) => {
       for (const isBack of [true, false]) {
-        const { segment, silent } = createSegment({ stations: bystander });
+        const { segment, silent } = createSegment({ targets: bystander });
         segment.run(3_000);
         for (const address of kind === "silent" ? TARGETS : ["10.0.0.101"]) silent.add(address);
         segment.alarm({ address: "10.0.0.101", mac: macOf("b") });
         segment.run(500);
         expect(segment.verdicts.map((one) => one.kind)).toEqual([kind]);
-        const judgedMs = segment.reports[0]?.at ?? 0;
+        const verdictMs = segment.reports[0]?.at ?? 0;
         segment.reports.length = 0;
         segment.probes.length = 0;
         if (isBack) silent.clear();
         segment.run(5_000);
-        const asked = segment.probes.filter(({ probe }) => TARGETS.includes(probe.address));
-        const times = asked.map(({ at }) => Math.round(at - judgedMs));
+        const vipProbes = segment.probes.filter(({ probe }) => TARGETS.includes(probe.address));
+        const times = vipProbes.map(({ at }) => Math.round(at - verdictMs));
         expect(times).toEqual(isBack ? [1_700] : [1_700, 1_800, 1_900]);
         expect(segment.reports.map(({ effect }) => effect.type)).toEqual(isBack ? ["peer-returned"] : []);
       }
@@ -56,7 +56,7 @@ describe("the alarm (a broadcast probe)", () => {
   );
 
   test("still probes an unresponsive speaker that was given another address meanwhile", () => {
-    const { segment, silent } = createSegment({ stations: bystander });
+    const { segment, silent } = createSegment({ targets: bystander });
     const given = (targets: readonly string[]) => targetPlan("a", { vips: targets });
     segment.input({ type: "plan", plan: planOf(given(TARGETS.slice(0, 2)), ...bystander.slice(1)) });
     segment.run(3_000);
@@ -75,7 +75,7 @@ describe("the alarm (a broadcast probe)", () => {
     ["from the suspect target itself", "10.0.0.101", macOf("a")],
     ["for an address without a holder", "10.0.0.111", macOf("b")],
   ])("is ignored when it comes %s", (_, address, mac) => {
-    const { segment, silent } = createSegment({ stations: bystander });
+    const { segment, silent } = createSegment({ targets: bystander });
     segment.run(3_000);
     silent.add("a");
     segment.probes.length = 0;
@@ -85,7 +85,7 @@ describe("the alarm (a broadcast probe)", () => {
   });
 
   test("a reply from the holder ends the burst, and bursts are limited to one a second per pair", () => {
-    const { segment } = createSegment({ stations: bystander });
+    const { segment } = createSegment({ targets: bystander });
     segment.run(3_000);
     segment.probes.length = 0;
     for (let at = 0; at < 20; at++) {
@@ -116,7 +116,7 @@ describe("the alarm (a broadcast probe)", () => {
   });
 
   test("only the three watchers broadcast; nodes that react to an alarm use unicast", () => {
-    const { segment, silent } = createSegment({ stations: bystander });
+    const { segment, silent } = createSegment({ targets: bystander });
     segment.run(3_000);
     silent.add("a");
     segment.probes.length = 0;
@@ -137,7 +137,7 @@ describe("the witnesses of a burst", () => {
     ["answers: once", false, 1],
     ["is unresponsive is probed three times", true, 3],
   ])("a witness that %s", (_, isSilent, times) => {
-    const { segment, silent } = createSegment({ stations: known });
+    const { segment, silent } = createSegment({ targets: known });
     // Start right after its periodic background probe.
     for (segment.run(2_000), segment.probes.length = 0; probesTo("b", segment) === 0; ) segment.run(10);
     segment.probes.length = 0;
@@ -149,7 +149,7 @@ describe("the witnesses of a burst", () => {
   });
 
   test("no witness is probed before the fifth probe, since most bursts end earlier", () => {
-    const { segment, silent } = createSegment({ stations: known });
+    const { segment, silent } = createSegment({ targets: known });
     for (segment.run(2_000), segment.probes.length = 0; probesTo("b", segment) === 0; ) segment.run(10);
     segment.probes.length = 0;
     for (let at = 0; at < 15; at++) {

@@ -9,7 +9,7 @@ function plan(doubted: boolean) {
   return planOf(targetPlan("a", { vips: TARGETS, reportedUsGone: doubted }), targetPlan("b"), GATEWAY);
 }
 
-function doubt(segment: SimulatedSegment): void {
+function reportUsGone(segment: SimulatedSegment): void {
   segment.input({ type: "plan", plan: plan(false) });
   segment.run(10_000);
   segment.firstReplies.length = 0;
@@ -19,7 +19,7 @@ function doubt(segment: SimulatedSegment): void {
 
 test("probes the peer's node address at once and reports the reply", () => {
   const { segment } = createSegment();
-  doubt(segment);
+  reportUsGone(segment);
   segment.run(1);
   expect(segment.probes.map(({ probe }) => probe.address)).toEqual([targetPlan("a").address4]);
   expect(segment.firstReplies).toEqual(["a on eth0"]);
@@ -29,7 +29,7 @@ test("probes only that peer, once a second, until it replies", () => {
   const { segment, silent } = createSegment();
   segment.run(1_000);
   silent.add("a");
-  doubt(segment);
+  reportUsGone(segment);
   segment.run(10_000);
   const own = segment.probes.filter(({ probe }) => probe.address === targetPlan("a").address4);
   expect(own.length).toBeGreaterThanOrEqual(9);
@@ -42,7 +42,7 @@ test("probes only that peer, once a second, until it replies", () => {
 
 test("does not report a reply once the path is no longer suspect", () => {
   const { segment } = createSegment();
-  doubt(segment);
+  reportUsGone(segment);
   segment.run(100);
   segment.input({ type: "plan", plan: plan(false) });
   segment.firstReplies.length = 0;

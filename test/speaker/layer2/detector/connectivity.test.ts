@@ -11,8 +11,8 @@ import { createSegment, GATEWAY, TARGETS, targetPlan } from "./simulated-segment
 const IDLE: readonly TargetPlan[] = [targetPlan("a"), targetPlan("b"), GATEWAY];
 
 /** A segment in steady state whose targets all stop replying, with the time at which they did. */
-function silentAll(options: { readonly stations?: readonly TargetPlan[]; readonly afterMs?: number } = {}) {
-  const { segment, silent } = createSegment({ stations: options.stations ?? IDLE });
+function allUnresponsive(options: { readonly targets?: readonly TargetPlan[]; readonly afterMs?: number } = {}) {
+  const { segment, silent } = createSegment({ targets: options.targets ?? IDLE });
   segment.run(options.afterMs ?? 10_000);
   for (const one of ["a", "b", "g"]) silent.add(one);
   return { segment, silent, sinceMs: segment.now };
@@ -27,7 +27,7 @@ describe("becoming connected", () => {
   });
 
   test("reports nothing if no host ever replied", () => {
-    const { segment, silent } = createSegment({ stations: IDLE });
+    const { segment, silent } = createSegment({ targets: IDLE });
     for (const one of ["a", "b", "g"]) silent.add(one);
     segment.run(60_000);
     expect(segment.connectivityReports).toEqual([]);
@@ -38,19 +38,19 @@ describe("becoming isolated", () => {
   test.each(Array.from({ length: 12 }, (_, index) => 10_000 + index * 250))(
     "is reported within 6.2 s when targets are probed every three seconds (after %i ms)",
     (afterMs) => {
-      const { segment, sinceMs } = silentAll({ afterMs });
+      const { segment, sinceMs } = allUnresponsive({ afterMs });
       segment.run(20_000);
-      const [, told, ...more] = segment.connectivityReports;
-      expect(told?.connected).toBe(false);
-      expect((told?.at ?? 0) - sinceMs).toBeGreaterThanOrEqual(3_000);
-      expect((told?.at ?? 0) - sinceMs).toBeLessThan(6_200);
+      const [, report, ...more] = segment.connectivityReports;
+      expect(report?.connected).toBe(false);
+      expect((report?.at ?? 0) - sinceMs).toBeGreaterThanOrEqual(3_000);
+      expect((report?.at ?? 0) - sinceMs).toBeLessThan(6_200);
       expect(more).toEqual([]);
     },
   );
 
   test("ends when any host, even a non-voting one, replies to two consecutive probes", () => {
-    const { segment, silent } = silentAll({
-      stations: [targetPlan("a"), GATEWAY, targetPlan("b", { isVoter: false })],
+    const { segment, silent } = allUnresponsive({
+      targets: [targetPlan("a"), GATEWAY, targetPlan("b", { isVoter: false })],
     });
     segment.run(10_000);
     silent.delete("b");
@@ -59,7 +59,7 @@ describe("becoming isolated", () => {
   });
 
   test("does not end on a single reply, since an intermittent port must not hold addresses", () => {
-    const { segment, silent } = silentAll();
+    const { segment, silent } = allUnresponsive();
     segment.run(10_000);
     const { answer } = segment;
     let left = 1;
@@ -70,8 +70,8 @@ describe("becoming isolated", () => {
   });
 
   test("is not reported after three seconds without replies, as when a switch relearns its table", () => {
-    const { segment, silent } = silentAll({
-      stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+    const { segment, silent } = allUnresponsive({
+      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
     });
     segment.run(2_900);
     silent.clear();
@@ -88,14 +88,14 @@ describe("does not report isolation", () => {
       [targetPlan("a"), targetPlan("b", { isVoter: false })],
     ],
     ["when the second target never replied", [targetPlan("a"), targetPlan("c")]],
-  ])("%s", (_, stations) => {
-    const { segment } = silentAll({ stations });
+  ])("%s", (_, targets) => {
+    const { segment } = allUnresponsive({ targets });
     segment.run(60_000);
     expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });
 
   test("when the peer fails and the gateway has already been down for a minute", () => {
-    const { segment, silent } = createSegment({ stations: [targetPlan("a"), GATEWAY] });
+    const { segment, silent } = createSegment({ targets: [targetPlan("a"), GATEWAY] });
     segment.run(10_000);
     silent.add("g");
     segment.run(70_000);
@@ -105,8 +105,8 @@ describe("does not report isolation", () => {
   });
 
   test("for time in which this node was stalled", () => {
-    const { segment, sinceMs } = silentAll({
-      stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+    const { segment, sinceMs } = allUnresponsive({
+      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
     });
     segment.run(2_500);
     segment.stall(60_000);
@@ -121,7 +121,9 @@ describe("does not report isolation", () => {
   });
 
   test("for the time by which a step was late", () => {
-    const { segment } = silentAll({ stations: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")] });
+    const { segment } = allUnresponsive({
+      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+    });
     segment.run(2_500);
     segment.stall(10_000);
     segment.run(300);
@@ -135,7 +137,7 @@ describe("does not report isolation", () => {
   });
 
   longTest("in a day at 1 % loss when no node holds an address", () => {
-    const { segment } = createSegment({ loss: 0.01, stations: [targetPlan("a"), targetPlan("b")] });
+    const { segment } = createSegment({ loss: 0.01, targets: [targetPlan("a"), targetPlan("b")] });
     segment.run(86_400_000);
     expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);
   });

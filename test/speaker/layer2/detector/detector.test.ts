@@ -29,11 +29,11 @@ describe("in steady state", () => {
   test("accepts replies from any bond member MAC listed in the target's Lease (balance-alb)", () => {
     const other = "02:00:00:00:00:bb";
     for (const bondMacs of [[other], []]) {
-      const stations = [targetPlan("a", { vips: TARGETS, watched: true, bondMacs }), targetPlan("b"), GATEWAY];
-      const { segment } = createSegment({ stations });
+      const targets = [targetPlan("a", { vips: TARGETS, watched: true, bondMacs }), targetPlan("b"), GATEWAY];
+      const { segment } = createSegment({ targets });
       segment.run(5_000);
-      const usual = segment.answer;
-      segment.answer = (probe) => (usual(probe) === macOf("a") ? other : usual(probe));
+      const defaultReply = segment.answer;
+      segment.answer = (probe) => (defaultReply(probe) === macOf("a") ? other : defaultReply(probe));
       segment.run(5_000);
       expect(segment.verdicts.length > 0).toBe(bondMacs.length === 0);
     }
@@ -47,7 +47,7 @@ describe("in steady state", () => {
   });
 
   test("probes unwatched targets once for a VIP, then for their node address every three seconds", () => {
-    const { segment } = createSegment({ stations: [targetPlan("a", { vips: TARGETS }), targetPlan("b")] });
+    const { segment } = createSegment({ targets: [targetPlan("a", { vips: TARGETS }), targetPlan("b")] });
     segment.run(60_000);
     expect(segment.probes.length).toBeLessThanOrEqual(44);
     // One reply proves that the network lets replies for VIPs through.
@@ -57,7 +57,7 @@ describe("in steady state", () => {
   test("reports a peer's first reply once, and never reports the gateway or an unresponsive peer", () => {
     const gateway = targetPlan("b", { node: "", mac: "", address4: "10.0.0.254" });
     const { segment, silent } = createSegment({
-      stations: [targetPlan("a", { vips: TARGETS }), targetPlan("b"), gateway],
+      targets: [targetPlan("a", { vips: TARGETS }), targetPlan("b"), gateway],
     });
     silent.add("b");
     segment.run(20_000);
@@ -75,7 +75,7 @@ describe("in steady state", () => {
         mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`,
       }),
     );
-    const { segment } = createSegment({ stations: many });
+    const { segment } = createSegment({ targets: many });
     segment.run(10_000);
     segment.probes.length = 0;
     segment.run(60_000);
@@ -124,7 +124,7 @@ describe("verdicts", () => {
   test("silent: a newly assigned address is reported only after it has missed probes", () => {
     const [first = "", second = ""] = TARGETS;
     const before = targetPlan("a", { vips: [first, second], watched: true });
-    const { segment, silent } = createSegment({ stations: [before, targetPlan("b"), GATEWAY] });
+    const { segment, silent } = createSegment({ targets: [before, targetPlan("b"), GATEWAY] });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
     segment.run(1_000);
@@ -267,7 +267,7 @@ describe("stalls, delays and loss", () => {
     segment.run(2_000);
     for (let round = 0; round < 50; round++) {
       // Stall right after a probe.
-      for (const asked = segment.probes.length; segment.probes.length === asked; ) segment.run(0.2);
+      for (const probeCount = segment.probes.length; segment.probes.length === probeCount; ) segment.run(0.2);
       segment.stall(120);
     }
     silent.add("a");

@@ -19,8 +19,8 @@ export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): Tar
   return { ...base, vips: [], watched: false, isVoter: true, reportedUsGone: false, ...changes };
 }
 
-export function planOf(...stations: readonly TargetPlan[]): WatchPlan {
-  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets: stations }] };
+export function planOf(...targets: readonly TargetPlan[]): WatchPlan {
+  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets: targets }] };
 }
 
 interface Arrival {
@@ -125,7 +125,7 @@ export const GATEWAY = targetPlan("g", { node: "", mac: "", linkLocal: "" });
 
 /** A holds four addresses, B is another speaker, and there is a gateway. */
 export function createSegment(
-  options: { readonly seed?: number; readonly stations?: readonly TargetPlan[]; readonly loss?: number } = {},
+  options: { readonly seed?: number; readonly targets?: readonly TargetPlan[]; readonly loss?: number } = {},
 ) {
   const silent = new Set<string>();
   const ownerOf = (address: string): string => {
@@ -142,7 +142,7 @@ export function createSegment(
   };
   const segment = new SimulatedSegment(seededRandom(options.seed ?? 1), answer);
   segment.loss = options.loss ?? 0;
-  const stations = options.stations ?? [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
-  segment.input({ type: "plan", plan: planOf(...stations) });
+  const targets = options.targets ?? [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
+  segment.input({ type: "plan", plan: planOf(...targets) });
   return { segment, silent };
 }

@@ -36,20 +36,20 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     plan: planOf(targetPlan("a", { vips: targets, watched: true }), targetPlan("b"), GATEWAY),
   });
 
-  function judged(how: "silent" | "gone") {
-    const stations = [targetPlan("a", { vips: [first, second], watched: true }), targetPlan("b"), GATEWAY];
-    const { segment, silent } = createSegment({ stations });
+  function segmentWithVerdict(kind: "silent" | "gone") {
+    const targets = [targetPlan("a", { vips: [first, second], watched: true }), targetPlan("b"), GATEWAY];
+    const { segment, silent } = createSegment({ targets });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);
-    if (how === "gone") silent.add("a");
+    if (kind === "gone") silent.add("a");
     segment.run(500);
-    expect(segment.verdicts.map(({ kind }) => kind)).toEqual([how]);
+    expect(segment.verdicts.map(({ kind }) => kind)).toEqual([kind]);
     segment.reports.length = 0;
     return { segment, silent };
   }
 
   test("when the target is given another address just before it recovers", () => {
-    const { segment, silent } = judged("silent");
+    const { segment, silent } = segmentWithVerdict("silent");
     segment.input(holding(TARGETS));
     silent.clear();
     segment.run(250);
@@ -57,7 +57,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
   });
 
   test("a target that stays unresponsive is still reported while its addresses keep changing", () => {
-    const { segment } = judged("silent");
+    const { segment } = segmentWithVerdict("silent");
     for (const targets of [[second], [first, second], [second, ...more], TARGETS]) {
       segment.input(holding(targets));
       segment.run(1_000);
@@ -66,8 +66,8 @@ describe("the first reply ends a reported verdict even if the detector dropped i
     expect(segment.verdicts.at(-1)).toMatchObject({ kind: "silent", addresses: [...TARGETS].sort() });
   });
 
-  test.each(["silent", "gone"] as const)("%s, and briefly without an address", (how) => {
-    const { segment, silent } = judged(how);
+  test.each(["silent", "gone"] as const)("%s, and briefly without an address", (kind) => {
+    const { segment, silent } = segmentWithVerdict(kind);
     segment.input(holding([]));
     segment.run(500);
     segment.input(holding([first, second]));
@@ -92,7 +92,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
   });
 
   test("a dropped verdict expires after three seconds, and a later reply is not reported", () => {
-    const { segment, silent } = judged("silent");
+    const { segment, silent } = segmentWithVerdict("silent");
     segment.input(holding([]));
     segment.run(3_000);
     segment.input(holding([first, second]));
@@ -105,7 +105,7 @@ describe("the first reply ends a reported verdict even if the detector dropped i
 describe("a verdict from before a stall is not repeated until the target has been probed again", () => {
   test.each(["a gap", "a step that comes late"])(
     "%s: the target has recovered, or is reported after one more loss",
-    (how) => {
+    (kind) => {
       for (const isBack of [true, false]) {
         const { segment, silent } = createSegment();
         segment.run(2_000);
@@ -114,7 +114,7 @@ describe("a verdict from before a stall is not repeated until the target has bee
         segment.reports.length = 0;
         if (isBack) silent.clear();
         segment.now += 1_500;
-        if (how === "a gap") segment.input({ type: "gap" });
+        if (kind === "a gap") segment.input({ type: "gap" });
         const from = segment.now;
         segment.run(200);
         expect(segment.reports.map(({ effect }) => effect.type)).toEqual([isBack ? "peer-returned" : "verdict"]);

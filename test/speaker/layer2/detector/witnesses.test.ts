@@ -29,9 +29,9 @@ function known(heard: readonly (readonly [TargetPlan, number | undefined])[]): R
 }
 
 function count(heard: readonly (readonly [TargetPlan, number | undefined])[]) {
-  const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...heard]);
-  const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
-  return countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE);
+  const targets = known([[targetPlan("a"), LAST_REPLY_MS], ...heard]);
+  const suspect = [...targets.values()].find((one) => one.plan.node === "a") as Target;
+  return countWitnessReplies(targets, suspect, selectWitnesses(targets, suspect), SINCE);
 }
 
 const off = { isVoter: false };
@@ -81,12 +81,12 @@ describe("counting witnesses", () => {
   });
 
   test("a gateway that stopped replying together with the suspect counts indefinitely", () => {
-    const stations = known([
+    const targets = known([
       [targetPlan("a"), LAST_REPLY_MS - 10 * ASSUME_OFF_AFTER_MS],
       [GATEWAY, LAST_REPLY_MS - 10 * ASSUME_OFF_AFTER_MS - 3_000],
     ]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
-    expect(countWitnessReplies(stations, judged, selectWitnesses(stations, judged), SINCE).voters).toBe(3);
+    const suspect = [...targets.values()].find((one) => one.plan.node === "a") as Target;
+    expect(countWitnessReplies(targets, suspect, selectWitnesses(targets, suspect), SINCE).voters).toBe(3);
   });
 
   test("probes the gateway first, then voting peers", () => {
@@ -94,9 +94,9 @@ describe("counting witnesses", () => {
       const node = `n${String(index).padStart(2, "0")}`;
       return [targetPlan("b", { node, mac: node, address4: `10.0.1.${index}`, isVoter: index >= 67 }), NOW] as const;
     });
-    const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...many, [GATEWAY, NOW]]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
-    const nodes = selectWitnesses(stations, judged).map((key) => stations.get(key)?.plan);
+    const targets = known([[targetPlan("a"), LAST_REPLY_MS], ...many, [GATEWAY, NOW]]);
+    const suspect = [...targets.values()].find((one) => one.plan.node === "a") as Target;
+    const nodes = selectWitnesses(targets, suspect).map((key) => targets.get(key)?.plan);
     expect(nodes).toHaveLength(MAX_WITNESSES);
     expect(nodes[0]?.node).toBe("");
     expect(nodes.filter((one) => one?.isVoter === true)).toHaveLength(14);
@@ -110,9 +110,9 @@ describe("choosing witnesses in a large cluster", () => {
       const node = `n${index}`;
       return [targetPlan("b", { node, mac: node, address4: `10.0.${1 + (index >> 7)}.${index & 127}` }), NOW] as const;
     });
-    const stations = known([[targetPlan("a"), LAST_REPLY_MS], ...many]);
-    const judged = [...stations.values()].find((one) => one.plan.node === "a") as Target;
-    return selectWitnesses(stations, { ...judged, segment: { ...judged.segment, address4: by } });
+    const targets = known([[targetPlan("a"), LAST_REPLY_MS], ...many]);
+    const suspect = [...targets.values()].find((one) => one.plan.node === "a") as Target;
+    return selectWitnesses(targets, { ...suspect, segment: { ...suspect.segment, address4: by } });
   }
 
   test("up to 45 peers: probes all, so that no partition has two majorities", () => {
@@ -127,14 +127,14 @@ describe("choosing witnesses in a large cluster", () => {
   });
 
   longTest("300 peers: five groups of nodes probe disjoint sets of 45", () => {
-    const askers = new Map<string, number>();
+    const proberCounts = new Map<string, number>();
     for (let index = 0; index < 300; index++) {
-      const asked = witnessesChosenBy(300, `10.0.${1 + (index >> 7)}.${index & 127}`).join("\n");
-      askers.set(asked, (askers.get(asked) ?? 0) + 1);
+      const sample = witnessesChosenBy(300, `10.0.${1 + (index >> 7)}.${index & 127}`).join("\n");
+      proberCounts.set(sample, (proberCounts.get(sample) ?? 0) + 1);
     }
-    expect(askers.size).toBe(5);
-    expect(new Set([...askers.keys()].flatMap((asked) => asked.split("\n"))).size).toBe(5 * 45);
-    expect(Math.max(...askers.values())).toBeLessThanOrEqual(90);
+    expect(proberCounts.size).toBe(5);
+    expect(new Set([...proberCounts.keys()].flatMap((sample) => sample.split("\n"))).size).toBe(5 * 45);
+    expect(Math.max(...proberCounts.values())).toBeLessThanOrEqual(90);
   });
 });
 
@@ -144,7 +144,7 @@ describe("choosing witnesses in a large cluster", () => {
  * the other.
  */
 longTest("the two sides of a partition never both see a majority, whichever nodes are down", () => {
-  let proven = 0;
+  let majorities = 0;
   for (let nodes = 2; nodes <= 5; nodes++) {
     const names = Array.from({ length: nodes }, (_, index) => "abcde".charAt(index));
     for (let bits = 0; bits < 2 ** (2 * nodes + 3); bits++) {
@@ -154,8 +154,8 @@ longTest("the two sides of a partition never both see a majority, whichever node
       const gatewaySide = bit(2 * nodes);
       const shares = [false, true].map((side) => {
         const self = names.findIndex((_, index) => sideOf(index) === side);
-        const judged = names.findIndex((_, index) => sideOf(index) !== side);
-        if (self < 0 || judged < 0 || !isFresh(self) || !isFresh(judged)) return 0;
+        const suspect = names.findIndex((_, index) => sideOf(index) !== side);
+        if (self < 0 || suspect < 0 || !isFresh(self) || !isFresh(suspect)) return 0;
         const wasOff = bit(2 * nodes + (side ? 2 : 1)) && gatewaySide !== side;
         const others = names.flatMap((name, index) => {
           if (index === self) return [];
@@ -166,14 +166,14 @@ longTest("the two sides of a partition never both see a majority, whichever node
           GATEWAY,
           gatewaySide === side ? NOW : wasOff ? LAST_REPLY_MS - ASSUME_OFF_AFTER_MS : LAST_REPLY_MS,
         ] as const;
-        const stations = known([...others, gateway]);
-        const about = [...stations.values()].find((one) => one.plan.node === names[judged]) as Target;
-        const heard = countWitnessReplies(stations, about, selectWitnesses(stations, about), SINCE);
+        const targets = known([...others, gateway]);
+        const about = [...targets.values()].find((one) => one.plan.node === names[suspect]) as Target;
+        const heard = countWitnessReplies(targets, about, selectWitnesses(targets, about), SINCE);
         return heard.reachableVoters / heard.voters;
       });
-      if (shares.some((share) => share > 0.5)) proven++;
+      if (shares.some((share) => share > 0.5)) majorities++;
       expect([bits, shares.every((share) => share > 0.5)]).toEqual([bits, false]);
     }
   }
-  expect(proven).toBeGreaterThan(1_000);
+  expect(majorities).toBeGreaterThan(1_000);
 });

@@ -27,8 +27,8 @@ describe("a broken path to the holder", () => {
     ["does not take over when the other candidates are gone", "abc", silent("c"), apart],
     ["does not take over when the other candidates are on another segment", "abc", sites, apart],
     ["leaves the takeover to others even if the holder misses a Lease renewal", "abc", {}, late],
-  ] as const)("%s", (_, order, world, view) => {
-    expect(summarise(start(...holderFails(order, world, view)))).toBe("silent | ");
+  ] as const)("%s", (_, order, view, overrides) => {
+    expect(summarise(start(...holderFails(order, view, overrides)))).toBe("silent | ");
   });
 
   test.each([
@@ -41,18 +41,18 @@ describe("a broken path to the holder", () => {
       {},
       { brokenPath: { ...apart.brokenPath, untilMs: NOW } },
     ],
-  ] as const)("takes over when %s", (_, order, world, view) => {
-    expect(summarise(start(...holderFails(order, world, view)))).toContain("answers, claim 4");
+  ] as const)("takes over when %s", (_, order, view, overrides) => {
+    expect(summarise(start(...holderFails(order, view, overrides)))).toContain("replying, claim 4");
   });
 
   test("wakes up when the hold-off ends", () => {
     expect(start(...holderFails("ab", {}, apart)).wakeAt).toBe(untilMs);
   });
 
-  const takenFromHere = (reason: string, changes: Partial<Holder> = {}, world: Partial<SpeakerView> = {}): string => {
+  const takenFromHere = (reason: string, changes: Partial<Holder> = {}, view: Partial<SpeakerView> = {}): string => {
     const record = holder("b", 4, { reason, ...changes });
     return summarise(
-      next(runSteps(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, world }),
+      next(runSteps(vip(holder("a", 3)), {}), { input: { type: "watch-event", vip: vip(record) }, view }),
     );
   };
 
@@ -66,7 +66,7 @@ describe("a broken path to the holder", () => {
     ["from a hand-over", "hand-over-preferred", { from: "a" }, {}],
     ["when this process had stalled", "holder-unreachable", {}, { stalledMs: NOW }],
     ["when the address was taken from a previous process", "holder-unreachable", {}, { instance: "ia2" }],
-  ])("is not detected %s", (_, reason, changes, world) => {
-    expect(takenFromHere(reason, changes, world)).not.toContain("missed by");
+  ])("is not detected %s", (_, reason, changes, view) => {
+    expect(takenFromHere(reason, changes, view)).not.toContain("missed by");
   });
 });

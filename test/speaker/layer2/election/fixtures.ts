@@ -24,7 +24,7 @@ interface PeerOverrides extends Partial<Pick<Peer, "lease" | "segments" | "node"
   readonly leaving?: boolean;
 }
 
-function neighbour(name: string, { instance = `i${name}`, leaving = false, ...changes }: PeerOverrides = {}): Peer {
+function createPeer(name: string, { instance = `i${name}`, leaving = false, ...changes }: PeerOverrides = {}): Peer {
   const speaker = {
     instance,
     expired: changes.lease === "expired",
@@ -60,7 +60,7 @@ export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
     shutdownRequested: false,
     handingOverAll: false,
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
-    peers: new Map([..."bc"].map((name) => [name, neighbour(name)])),
+    peers: new Map([..."bc"].map((name) => [name, createPeer(name)])),
     kubeletChecks: new Map(),
     segments: {},
     connectivity: new Map(),
@@ -75,7 +75,7 @@ export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
 }
 
 export function peer(node: string, changes: PeerOverrides): Pick<SpeakerView, "peers"> {
-  return { peers: new Map([...createView().peers, [node, neighbour(node, changes)]]) };
+  return { peers: new Map([...createView().peers, [node, createPeer(node, changes)]]) };
 }
 
 export function candidate(node: string): Candidate {
@@ -95,7 +95,7 @@ export function candidate(node: string): Candidate {
 
 /** A placement with the candidates in the order of the letters. Node `a` is eligible if it is in the list. */
 export function place(order = "abc", changes: Partial<Placement["eligibility"]> = {}): Placement {
-  const rule = order.includes("a") ? undefined : "node-selector";
+  const exclusion = order.includes("a") ? undefined : "node-selector";
   const reason = changes.exclusion ?? "node-selector";
   const usable = [{ interface: "eth0", mac: MACS["a"] ?? "" }];
   return {
@@ -106,7 +106,7 @@ export function place(order = "abc", changes: Partial<Placement["eligibility"]> 
     exclusionOf: (node) => (order.includes(node) ? undefined : reason),
     eligibility: {
       ...{
-        exclusion: rule,
+        exclusion: exclusion,
         usable,
         segments: [["eth0"]],
         isLocal: false,
@@ -168,7 +168,7 @@ export interface StepOutcome {
 export interface TestStep {
   readonly input?: Input;
   readonly afterMs?: number;
-  readonly world?: Partial<SpeakerView>;
+  readonly view?: Partial<SpeakerView>;
   readonly place?: Placement;
 }
 
@@ -182,7 +182,7 @@ export function runSteps(start: VirtualIP, ...steps: readonly TestStep[]): StepO
     last = stepElection(
       state,
       testStep.input ?? { type: "tick" },
-      createView(testStep.world),
+      createView(testStep.view),
       testStep.place ?? place(),
       now,
     );
@@ -197,7 +197,7 @@ export function next(from: StepOutcome, testStep: TestStep): StepOutcome {
   const done = stepElection(
     from.state,
     testStep.input ?? { type: "tick" },
-    createView(testStep.world),
+    createView(testStep.view),
     testStep.place ?? place(),
     now,
   );
@@ -205,12 +205,12 @@ export function next(from: StepOutcome, testStep: TestStep): StepOutcome {
 }
 
 /**
- * Summarises a step as "state | effects". The state says whether the node is announcing ("answers") or not ("silent"),
+ * Summarises a step as "state | effects". The state says whether the node is announcing ("replying") or not ("silent"),
  * and which operations are in progress.
  */
-export function summarise(played: StepOutcome): string {
-  const { state, effects } = played;
-  const parts = [state.announcing === undefined ? "silent" : "answers"];
+export function summarise(outcome: StepOutcome): string {
+  const { state, effects } = outcome;
+  const parts = [state.announcing === undefined ? "silent" : "replying"];
   if (state.handOver !== undefined) parts.push(`handing to ${state.handOver.to}`);
   if (state.pendingRead !== undefined) parts.push(`reads (${state.pendingRead.reason})`);
   if (state.task.kind === "write") parts.push(`${state.task.action} ${state.task.epoch}`);
@@ -242,9 +242,9 @@ export function probeUnanswered(from: StepOutcome): StepOutcome {
 }
 
 /** The worker's result for the pending probe. */
-export function probeResult(from: StepOutcome, answers: readonly string[], sent = true): Input {
+export function probeResult(from: StepOutcome, replies: readonly string[], sent = true): Input {
   const { task } = from.state;
-  return { type: "probed", id: task.kind === "probe" ? task.id : -1, replies: answers, sent };
+  return { type: "probed", id: task.kind === "probe" ? task.id : -1, replies: replies, sent };
 }
 
 /** The API server's response to the pending read. */

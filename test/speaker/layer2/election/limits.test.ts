@@ -40,41 +40,41 @@ describe("a peer without API access still replies for an address that it lost", 
     ],
     ["its Node is gone", { lease: "expired", node: undefined }, "silent, claim 1 | write a@1 first-holder"],
   ] as const)("first claim, %s", (_name, changes, outcome) => {
-    const beat: TestStep = { world: peer("b", changes), place: place("ac") };
-    const start = runSteps(vip(), beat);
-    expect(summarise(next(start, { ...beat, input: probeResult(start, [MAC_B]) }))).toBe(outcome);
+    const step: TestStep = { view: peer("b", changes), place: place("ac") };
+    const start = runSteps(vip(), step);
+    expect(summarise(next(start, { ...step, input: probeResult(start, [MAC_B]) }))).toBe(outcome);
   });
 });
 
 describe("an adopted record", () => {
-  const adopted = { world: { adopted: true } };
+  const adopted = { view: { adopted: true } };
   const record = vip(holder("a", 3, { instance: "old" }));
   test("is announced when it resumes after a withdrawal, since clients may have learned another MAC", () => {
     const silent = next(runSteps(record, adopted), { ...adopted, input: { type: "lost", mac: MAC_B } });
     expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-announced-in-gap, read");
-    expect(summarise(next(silent, { ...adopted, input: readResponse(silent, record) }))).toBe("answers | announce");
+    expect(summarise(next(silent, { ...adopted, input: readResponse(silent, record) }))).toBe("replying | announce");
   });
 
   test("is announced if a peer announced the address while this process waited", () => {
     const waiting = runSteps(record, {
-      world: { acting: false },
+      view: { acting: false },
       input: { type: "heard", mac: MAC_B, kind: "announcement" },
     });
-    expect(summarise(next(waiting, adopted))).toContain("answers | announce");
+    expect(summarise(next(waiting, adopted))).toContain("replying | announce");
   });
 
   test("is announced if it was written after this process started, since its writer may have died before announcing", () => {
     const start = runSteps(vip(holder("b", 3)), adopted);
     const late: Input = { type: "watch-event", vip: vip(holder("a", 4, { instance: "old" })) };
     expect(summarise(next(start, { ...adopted, input: late }))).toBe(
-      "answers | announce, started-announcing first-holder",
+      "replying | announce, started-announcing first-holder",
     );
   });
 });
 
 describe("conditions cost a bounded number of writes", () => {
   const conditionsOf = (effects: readonly Effect[]) => effects.filter((effect) => effect.type === "condition");
-  const shown = (condition: Extract<Effect, { type: "condition" }>["condition"]): VirtualIP => ({
+  const withCondition = (condition: Extract<Effect, { type: "condition" }>["condition"]): VirtualIP => ({
     ...vip(),
     conditions: [{ ...condition, lastTransitionTime: "", observedGeneration: undefined }],
   });
@@ -88,7 +88,7 @@ describe("conditions cost a bounded number of writes", () => {
       const effect = latest.shift();
       if (effect?.type !== "condition") break;
       writes += 1;
-      const seen = { type: "watch-event", vip: shown(effect.condition) } as const;
+      const seen = { type: "watch-event", vip: withCondition(effect.condition) } as const;
       now = now.map((one, index) => next(one, { place: views[index] ?? place(""), input: seen, afterMs: 20 }));
       latest = [...latest, ...now.flatMap(({ effects }) => conditionsOf(effects))];
     }
@@ -98,12 +98,12 @@ describe("conditions cost a bounded number of writes", () => {
   test("alternating foreign hosts cause one condition write, and each triggers a defence", () => {
     const macs = [FOREIGN, "de:ad:00:00:00:02"];
     let now = runSteps(vip(holder("a", 3)), {});
-    const said: string[] = [];
+    const written: string[] = [];
     for (let round = 0; round < 100; round++) {
       now = next(now, { afterMs: 200, input: { type: "heard", mac: macs[round % 2] ?? "", kind: "announcement" } });
-      for (const effect of now.effects) said.push(effect.type);
+      for (const effect of now.effects) written.push(effect.type);
     }
-    expect(said).toEqual(["condition", "announce", "announce"]);
+    expect(written).toEqual(["condition", "announce", "announce"]);
   });
 });
 
@@ -114,7 +114,7 @@ describe("probes of many addresses at once", () => {
     const requests = Array.from({ length: 1_000 }, (_, id) => ({ id, address: `${id}`, interface: "eth0" }));
     let { state, wakeAt } = stepProber(createProber(), { type: "probe", requests }, 0);
     let now = 0;
-    for (let turns = 0; state.probes.size > 0 && turns < 10_000; turns++) {
+    for (let iterations = 0; state.probes.size > 0 && iterations < 10_000; iterations++) {
       now = wakeAt ?? now;
       ({ state, wakeAt } = stepProber(state, { type: "tick" }, now));
     }
@@ -139,11 +139,11 @@ describe("stale state", () => {
   test("a late write response for a deleted object does not revive it", () => {
     const writing = probeUnanswered(runSteps(vip(holder("", 3)), {}, {}));
     expect(writing.state.task.kind).toBe("write");
-    const anew = next(writing, {
+    const recreated = next(writing, {
       input: { type: "watch-event", vip: vip(holder("b", 1), { uid: "another" }) },
     });
     const late = { type: "written", epoch: 4, result: { kind: "ok", vip: vip(holder("a", 4)) } } as const;
-    const after = next(anew, { input: late });
+    const after = next(recreated, { input: late });
     expect([after.state.uid, summarise(after)]).toEqual(["another", "silent | "]);
   });
 });

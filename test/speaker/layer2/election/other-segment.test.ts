@@ -40,15 +40,15 @@ describe("the holder's Lease has expired", () => {
     ["probes if the holder's segment is unknown", expiredOnSegments({ a: "y", b: "-", c: "x" }), "ac", PROBES],
     ["probes if this node's segment is unknown", expiredOnSegments({ a: "-", b: "x", c: "x" }), "ac", PROBES],
   ])("%s", (_, there, order, is) => {
-    expect(summarise(runSteps(vip(holder("b", 3)), { world: there, place: place(order) }))).toBe(is);
+    expect(summarise(runSteps(vip(holder("b", 3)), { view: there, place: place(order) }))).toBe(is);
   });
 
   test("probes if c is on the holder's segment but isolated", () => {
     const there = expiredOnSegments({ a: "y", b: "x", c: "x" });
-    const deaf = withCandidates(place("ac"), (node) =>
+    const isolated = withCandidates(place("ac"), (node) =>
       node === "c" ? { hasConnectivity: false, isolated: true } : {},
     );
-    expect(summarise(runSteps(vip(holder("b", 3)), { world: there, place: deaf }))).toBe(PROBES);
+    expect(summarise(runSteps(vip(holder("b", 3)), { view: there, place: isolated }))).toBe(PROBES);
   });
 
   test("does not wait if the holder's Node is gone or its Lease was released", () => {
@@ -57,7 +57,7 @@ describe("the holder's Lease has expired", () => {
     const b = peers.get("b");
     if (b === undefined) throw new Error("b");
     peers.set("b", { ...b, node: undefined });
-    const gone = runSteps(vip(holder("b", 3)), { world: { ...there, peers }, place: place("ac") });
+    const gone = runSteps(vip(holder("b", 3)), { view: { ...there, peers }, place: place("ac") });
     expect(summarise(gone)).toBe("silent, probe (holder-node-gone) | probe");
   });
 });

@@ -37,13 +37,13 @@ describe("delays before claiming", () => {
   });
 
   test("makes no first claim in its first two seconds, so that speakers starting together share the addresses", () => {
-    const early = runSteps(vip(), { world: { actingSinceMs: NOW - 500 } });
+    const early = runSteps(vip(), { view: { actingSinceMs: NOW - 500 } });
     expect(summarise(early)).toBe("silent, wait (first-holder) | ");
     expect(early.wakeAt).toBe(NOW + 1_500);
   });
 
   test("does not count a dead holder when computing the rank", () => {
-    const gone = { world: peer("b", { lease: "expired" }), place: place("bac") };
+    const gone = { view: peer("b", { lease: "expired" }), place: place("bac") };
     expect(summarise(runSteps(vip(holder("b", 3)), gone))).toBe("silent, probe (holder-lease-expired) | probe");
   });
 
@@ -53,26 +53,26 @@ describe("delays before claiming", () => {
     ["none", {}, "holder-node-gone"],
     ["fresh", { node: undefined }, "holder-node-gone"],
   ] as const)("takes over from a holder whose Lease is %s, with the matching reason", (lease, changes, why) => {
-    const start = runSteps(vip(holder("b", 3)), { world: peer("b", { lease, ...changes }), place: place("ac") });
+    const start = runSteps(vip(holder("b", 3)), { view: peer("b", { lease, ...changes }), place: place("ac") });
     expect(start.state.task).toMatchObject({ kind: "probe", reason: why });
   });
 
   test("claims nothing if it is not a candidate, has no API access or is shutting down", () => {
     const dead = peer("b", { lease: "expired" });
-    expect(summarise(runSteps(vip(holder("b", 3)), { world: dead, place: place("c") }))).toBe("silent | ");
-    expect(summarise(runSteps(vip(holder("b", 3)), { world: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
+    expect(summarise(runSteps(vip(holder("b", 3)), { view: dead, place: place("c") }))).toBe("silent | ");
+    expect(summarise(runSteps(vip(holder("b", 3)), { view: { ...dead, hasApi: false }, place: place("ac") }))).toBe(
       "silent | ",
     );
     expect(
-      summarise(runSteps(vip(holder("b", 3)), { world: { ...dead, handingOverAll: true }, place: place("ac") })),
+      summarise(runSteps(vip(holder("b", 3)), { view: { ...dead, handingOverAll: true }, place: place("ac") })),
     ).toBe("silent | ");
   });
 });
 
 describe("probe results", () => {
-  const dead: TestStep = { world: peer("b", { lease: "expired" }), place: place("ac") };
+  const dead: TestStep = { view: peer("b", { lease: "expired" }), place: place("ac") };
   const deadNotReady: TestStep = {
-    world: peer("b", { lease: "expired", node: nodeObject({ ready: false }) }),
+    view: peer("b", { lease: "expired", node: nodeObject({ ready: false }) }),
     place: place("ac"),
   };
   test.each([
@@ -108,10 +108,10 @@ describe("probe results", () => {
       [FOREIGN],
       "silent, claim 4 | write a@4 holder-lease-expired",
     ],
-  ] as const)("%s", (_name, record, beat, replies, outcome) => {
-    const start = runSteps(vip(record), beat);
+  ] as const)("%s", (_name, record, step, replies, outcome) => {
+    const start = runSteps(vip(record), step);
     expect(start.state.task.kind).toBe("probe");
-    expect(summarise(next(start, { ...beat, input: probeResult(start, replies) }))).toBe(outcome);
+    expect(summarise(next(start, { ...step, input: probeResult(start, replies) }))).toBe(outcome);
   });
 
   test.each([
@@ -136,17 +136,17 @@ describe("probe results", () => {
   });
 
   test("the conflict message does not claim that this node announces before it does", () => {
-    const said = (played: ReturnType<typeof runSteps>) =>
-      played.effects.flatMap((one) =>
+    const conflictMessages = (outcome: ReturnType<typeof runSteps>) =>
+      outcome.effects.flatMap((one) =>
         one.type === "condition" && one.condition.type === "Conflict" ? [one.condition.message] : [],
       );
     const start = runSteps(vip(), {});
     const text = `${FOREIGN}, a host outside the cluster, replies for ${start.state.address}`;
-    expect(said(next(start, { input: probeResult(start, [FOREIGN]) }))).toEqual([
+    expect(conflictMessages(next(start, { input: probeResult(start, [FOREIGN]) }))).toEqual([
       `${text}. Change that host's address`,
     ]);
     const heard = next(HOLDING, { input: { type: "heard", mac: FOREIGN, kind: "announcement" } });
-    expect(said(heard)).toEqual([`${text} as well. Change that host's address`]);
+    expect(conflictMessages(heard)).toEqual([`${text} as well. Change that host's address`]);
   });
 
   test("does not treat an unsent probe as unanswered", () => {
@@ -187,7 +187,7 @@ describe("write results", () => {
   test("announces at once when the write succeeds", () => {
     const won = vip(holder("a", 4, { reason: "holder-released" }));
     expect(summarise(next(start, written({ kind: "ok", vip: won })))).toBe(
-      "answers | announce, started-announcing holder-released",
+      "replying | announce, started-announcing holder-released",
     );
   });
 
@@ -197,7 +197,7 @@ describe("write results", () => {
     expect(summarise(next(after, { input: readResponse(after, vip(holder("b", 4))) }))).toBe("silent | ");
     // The write succeeded, but its response was lost.
     expect(summarise(next(after, { input: readResponse(after, vip(holder("a", 4))) }))).toBe(
-      "answers | announce, started-announcing first-holder",
+      "replying | announce, started-announcing first-holder",
     );
   });
 
@@ -220,8 +220,8 @@ describe("the epoch decreases", () => {
   const lower = next(HOLDING, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 1_000 });
 
   test("the holder reads the record after a lagging event and keeps announcing", () => {
-    expect(summarise(lower)).toBe("answers, reads (lower-epoch) | read");
-    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("answers | ");
+    expect(summarise(lower)).toBe("replying, reads (lower-epoch) | read");
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("replying | ");
   });
 
   test("withdraws if the record restored from a backup names another node", () => {
@@ -232,14 +232,14 @@ describe("the epoch decreases", () => {
 
   test("if the restored record names this node, continues and writes an epoch above any seen", () => {
     expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 2))) }))).toBe(
-      "answers, claim 4 | write a@4 taken-back",
+      "replying, claim 4 | write a@4 taken-back",
     );
   });
 
   test("repeats a read whose response is older than the known record", () => {
     const newer = next(lower, { input: { type: "watch-event", vip: vip(holder("a", 5)) }, afterMs: 5 });
     expect(summarise(next(newer, { input: readResponse(newer, vip(holder("a", 3))) }))).toBe(
-      "answers, reads (lower-epoch) | read",
+      "replying, reads (lower-epoch) | read",
     );
   });
 });
@@ -248,17 +248,17 @@ describe("a peer announces an address that this node announces", () => {
   const heard = next(HOLDING, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 5_000 });
 
   test("announces again if the record confirms this node", () => {
-    expect(summarise(next(heard, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(heard, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe("replying | announce");
   });
 
   test("announces again even if an event with a lower epoch restarted the read", () => {
     const lower = next(heard, { input: { type: "watch-event", vip: vip(holder("b", 2)) }, afterMs: 5 });
-    expect(summarise(lower)).toBe("answers, reads (peer-announced) | read");
+    expect(summarise(lower)).toBe("replying, reads (peer-announced) | read");
     // A read sent before the event proves nothing about it.
     expect(summarise(next(lower, { input: readResponse(heard, vip(holder("a", 3))) }))).toBe(
-      "answers, reads (peer-announced) | ",
+      "replying, reads (peer-announced) | ",
     );
-    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(lower, { input: readResponse(lower, vip(holder("a", 3))) }))).toBe("replying | announce");
     expect(summarise(next(lower, { afterMs: 200 }))).toMatch(/stopped-announcing peer-heard-without-api$/);
   });
 
@@ -272,11 +272,11 @@ describe("a peer announces an address that this node announces", () => {
     expect(heard.wakeAt).toBe(heard.now + 200);
     const silent = next(heard, { afterMs: 200 });
     expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api");
-    expect(summarise(next(silent, { input: readResponse(silent, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(silent, { input: readResponse(silent, vip(holder("a", 3))) }))).toBe("replying | announce");
   });
 
   test("without the API, withdraws at once and resumes after its rank delay, a jitter and an unanswered probe", () => {
-    const cut = { world: { hasApi: false } };
+    const cut = { view: { hasApi: false } };
     const silent = next(HOLDING, {
       ...cut,
       input: { type: "heard", mac: MAC_B, kind: "announcement" },
@@ -285,13 +285,13 @@ describe("a peer announces an address that this node announces", () => {
     expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api");
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
     expect(silent.wakeAt - silent.now).toBeLessThan(150);
-    const asks = next(silent, { ...cut, afterMs: 150 });
-    expect(summarise(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
-    expect(summarise(next(asks, { ...cut, input: probeResult(asks, [MAC_B]), afterMs: 300 }))).toBe(
+    const probing = next(silent, { ...cut, afterMs: 150 });
+    expect(summarise(probing)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
+    expect(summarise(next(probing, { ...cut, input: probeResult(probing, [MAC_B]), afterMs: 300 }))).toBe(
       "silent, reads (after-withdrawal) | ",
     );
-    expect(summarise(next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 }))).toBe(
-      "answers, reads (refresh) | announce",
+    expect(summarise(next(probing, { ...cut, input: probeResult(probing, []), afterMs: 300 }))).toBe(
+      "replying, reads (refresh) | announce",
     );
   });
 
@@ -303,13 +303,13 @@ describe("a peer announces an address that this node announces", () => {
     );
     expect(named.state.announcing).toBeDefined();
     const early = next(named, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 1_000 });
-    expect(summarise(early)).toBe("answers | ");
+    expect(summarise(early)).toBe("replying | ");
     const late = next(named, { input: { type: "heard", mac: MAC_B, kind: "announcement" }, afterMs: 2_000 });
-    expect(summarise(late)).toBe("answers, reads (peer-announced) | read");
+    expect(summarise(late)).toBe("replying, reads (peer-announced) | read");
   });
 
   test("stops tolerating the previous holder once this node resumes under the same record", () => {
-    const cut = { world: { hasApi: false } };
+    const cut = { view: { hasApi: false } };
     const heard: TestStep = { ...cut, input: { type: "heard", mac: MAC_B, kind: "announcement" } };
     const held = runSteps(
       vip(holder("b", 3)),
@@ -317,43 +317,43 @@ describe("a peer announces an address that this node announces", () => {
       { input: { type: "watch-event", vip: vip(holder("a", 4, { from: "b" })) } },
     );
     const silent = next(held, { ...heard, afterMs: 5_000 });
-    const asks = next(silent, { ...cut, afterMs: 150 });
-    const back = next(asks, { ...cut, input: probeResult(asks, []), afterMs: 300 });
-    expect(summarise(back)).toBe("answers, reads (refresh) | announce");
+    const probing = next(silent, { ...cut, afterMs: 150 });
+    const back = next(probing, { ...cut, input: probeResult(probing, []), afterMs: 300 });
+    expect(summarise(back)).toBe("replying, reads (refresh) | announce");
     expect(summarise(next(back, heard))).toBe(
       "silent, reads (after-withdrawal) | stopped-announcing peer-heard-without-api",
     );
   });
 
   test("never withdraws for a foreign host, defends once in ten seconds, and forgets it after a minute", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
-    const first = next(HOLDING, stranger);
-    expect(summarise(first)).toBe("answers | Conflict=True ForeignHost");
+    const foreignAnnouncement: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
+    const first = next(HOLDING, foreignAnnouncement);
+    expect(summarise(first)).toBe("replying | Conflict=True ForeignHost");
     expect(first.wakeAt).toBe(first.now + 2_500);
     const defended = next(first, { afterMs: 2_500 });
-    expect(summarise(defended)).toBe("answers | announce");
-    const again = next(defended, { ...stranger, afterMs: 1_000 });
+    expect(summarise(defended)).toBe("replying | announce");
+    const again = next(defended, { ...foreignAnnouncement, afterMs: 1_000 });
     expect(again.wakeAt).toBe(again.now + 9_000);
-    expect(summarise(next(again, { ...stranger, afterMs: 8_999 }))).toBe("answers | ");
-    expect(summarise(next(again, { ...stranger, afterMs: 9_000 }))).toBe("answers | announce");
+    expect(summarise(next(again, { ...foreignAnnouncement, afterMs: 8_999 }))).toBe("replying | ");
+    expect(summarise(next(again, { ...foreignAnnouncement, afterMs: 9_000 }))).toBe("replying | announce");
     expect(summarise(next(defended, { afterMs: 60_000 }))).not.toContain("announce");
     expect(next(defended, { afterMs: 60_000 }).state.foreignHost).toBeUndefined();
   });
 
   test("sends its one defence after the announcements that a booting host sends", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
+    const foreignAnnouncement: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
     const last = [1_000, 1_000].reduce(
-      (state, afterMs) => next(state, { ...stranger, afterMs }),
-      next(HOLDING, stranger),
+      (state, afterMs) => next(state, { ...foreignAnnouncement, afterMs }),
+      next(HOLDING, foreignAnnouncement),
     );
     const defended = next(last, { afterMs: 500 });
-    expect(summarise(defended)).toBe("answers | announce");
-    expect(summarise(next(defended, { afterMs: 10_000 }))).toBe("answers | ");
+    expect(summarise(defended)).toBe("replying | announce");
+    expect(summarise(next(defended, { afterMs: 10_000 }))).toBe("replying | ");
   });
 
   test("does not defend an address that has moved, since the foreign host was a node not yet known", () => {
-    const stranger: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
-    const gone = next(next(HOLDING, stranger), { input: { type: "lost", mac: MAC_B } });
+    const foreignAnnouncement: TestStep = { input: { type: "heard", mac: FOREIGN, kind: "announcement" } };
+    const gone = next(next(HOLDING, foreignAnnouncement), { input: { type: "lost", mac: MAC_B } });
     expect(summarise(next(gone, { afterMs: 2_500 }))).not.toContain("announce");
   });
 });

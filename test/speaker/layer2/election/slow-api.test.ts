@@ -21,10 +21,10 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
   test("resumes after its rank delay, a jitter and an unanswered probe, as without the API", () => {
     const silent = next(heard, { afterMs: 200 });
     expect(silent.wakeAt - silent.now).toBeGreaterThanOrEqual(100);
-    const asks = next(silent, { afterMs: 150 });
-    expect(summarise(asks)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
-    const back = next(asks, { input: probeResult(asks, []), afterMs: 300 });
-    expect(summarise(back)).toBe("answers, reads (refresh) | announce, read");
+    const probing = next(silent, { afterMs: 150 });
+    expect(summarise(probing)).toBe("silent, reads (after-withdrawal), probe (resume-without-api) | probe");
+    const back = next(probing, { input: probeResult(probing, []), afterMs: 300 });
+    expect(summarise(back)).toBe("replying, reads (refresh) | announce, read");
     expect(summarise(next(back, { input: readResponse(back, vip(holder("b", 4))) }))).toBe(
       "silent | stopped-announcing record-names-other",
     );
@@ -38,19 +38,19 @@ describe("a peer announced, and reading the record takes over 200 ms", () => {
   });
 
   test("leaves the address to a peer that replies, until the API server says otherwise", () => {
-    const asks = next(next(heard, { afterMs: 200 }), { afterMs: 150 });
-    const found = next(asks, { input: probeResult(asks, [MAC_B]), afterMs: 300 });
+    const probing = next(next(heard, { afterMs: 200 }), { afterMs: 150 });
+    const found = next(probing, { input: probeResult(probing, [MAC_B]), afterMs: 300 });
     expect(summarise(found)).toBe("silent, reads (after-withdrawal) | ");
-    expect(summarise(next(found, { input: readResponse(found, vip(holder("a", 3))) }))).toBe("answers | announce");
+    expect(summarise(next(found, { input: readResponse(found, vip(holder("a", 3))) }))).toBe("replying | announce");
   });
 
   test.each<[string, TestStep]>([
     ["the worker was fenced", { input: { type: "fenced" } }],
-    ["the process stalled", { world: { stalledMs: heard.now + 200 } }],
-  ])("resumes only on the read's response if %s meanwhile", (_, beat) => {
-    const world = { ...beat.world };
-    const silent = next(next(heard, { ...beat, world, afterMs: 200 }), { world, afterMs: 1_000 });
+    ["the process stalled", { view: { stalledMs: heard.now + 200 } }],
+  ])("resumes only on the read's response if %s meanwhile", (_, step) => {
+    const view = { ...step.view };
+    const silent = next(next(heard, { ...step, view, afterMs: 200 }), { view, afterMs: 1_000 });
     expect(summarise(silent)).toBe("silent, reads (after-withdrawal) | ");
-    expect(summarise(next(silent, { world, input: readResponse(silent, vip(holder("a", 3))) }))).toMatch(/^answers/);
+    expect(summarise(next(silent, { view, input: readResponse(silent, vip(holder("a", 3))) }))).toMatch(/^replying/);
   });
 });

@@ -26,29 +26,29 @@ const NONE = place("abc");
 const HOLDING = runSteps(vip(holder("a", 3)), {});
 const MINUTE = 60_000;
 
-function moved(from: StepOutcome, epoch: number, to: string, reason: string, beat: TestStep = {}): StepOutcome {
+function moved(from: StepOutcome, epoch: number, to: string, reason: string, step: TestStep = {}): StepOutcome {
   const record = holder(to, epoch, { from: to === "a" ? "b" : "a", reason });
-  return next(from, { ...beat, input: { type: "watch-event", vip: vip(record) } });
+  return next(from, { ...step, input: { type: "watch-event", vip: vip(record) } });
 }
 
 describe("the pool prefers another node", () => {
   const waiting = next(HOLDING, { place: PREFER_B });
 
   test("hands over once that node has been a candidate for 30 s, and not before", () => {
-    expect(summarise(waiting)).toBe("answers | ");
+    expect(summarise(waiting)).toBe("replying | ");
     expect(waiting.wakeAt).toBe(waiting.now + 30_000);
-    expect(summarise(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(waiting, { place: PREFER_B, afterMs: 29_999 }))).toBe("replying | ");
     expect(summarise(next(waiting, { place: PREFER_B, afterMs: 30_000 }))).toBe(
-      "answers, hand-over 4 | write b@4 from a hand-over-preferred",
+      "replying, hand-over 4 | write b@4 from a hand-over-preferred",
     );
   });
 
   test("restarts the delay after an interruption or a new speaker process", () => {
     const gap = next(next(waiting, { place: NONE, afterMs: 29_000 }), { place: PREFER_B, afterMs: 10 });
-    expect(summarise(next(gap, { place: PREFER_B, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(gap, { place: PREFER_B, afterMs: 29_999 }))).toBe("replying | ");
     const other = placed("bac", { b: { preference: 10, instance: "ib-2" } });
     const again = next(waiting, { place: other, afterMs: 29_000 });
-    expect(summarise(next(again, { place: other, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(again, { place: other, afterMs: 29_999 }))).toBe("replying | ");
     expect(summarise(next(again, { place: other, afterMs: 30_000 }))).toMatch(/hand-over-preferred$/);
   });
 
@@ -58,7 +58,7 @@ describe("the pool prefers another node", () => {
     const seen = next(next(HOLDING, { place: both }), { place: onlyC, afterMs: 20_000 });
     const back = next(seen, { place: both, afterMs: 9_000 });
     expect(summarise(next(back, { place: both, afterMs: 1_000 }))).toBe(
-      "answers, hand-over 4 | write c@4 from a hand-over-preferred",
+      "replying, hand-over 4 | write c@4 from a hand-over-preferred",
     );
   });
 
@@ -67,19 +67,19 @@ describe("the pool prefers another node", () => {
     const both = placed("bca", { b: { preference: 10 }, c: { preference: 5 } });
     const seen = next(next(HOLDING, { place: onlyC }), { place: both, afterMs: 10_000 });
     const later = next(seen, { place: both, afterMs: 20_000 });
-    expect(summarise(later)).toBe("answers | ");
+    expect(summarise(later)).toBe("replying | ");
     expect(later.wakeAt).toBe(later.now + 10_000);
-    expect(summarise(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^answers, hand-over 4 | write b@4/);
+    expect(summarise(next(later, { place: both, afterMs: 10_000 }))).toMatch(/^replying, hand-over 4 | write b@4/);
   });
 
-  test.each<[string, Placement, TestStep["world"]]>([
+  test.each<[string, Placement, TestStep["view"]]>([
     ["the other node is equally preferred", placed("bac", { a: { preference: 10 }, b: { preference: 10 } }), {}],
     ["the other node is preferred but demoted", placed("bac", { b: { preference: 10, demoted: true } }), {}],
     ["the API server is unreachable", PREFER_B, { hasApi: false }],
     ["the other node is first only by hash", place("bac"), {}],
-  ])("nothing moves: %s", (_, there, world) => {
-    const start = next(HOLDING, { place: there, world: world ?? {} });
-    expect(summarise(next(start, { place: there, world: world ?? {}, afterMs: 10 * MINUTE }))).toBe("answers | ");
+  ])("nothing moves: %s", (_, there, view) => {
+    const start = next(HOLDING, { place: there, view: view ?? {} });
+    expect(summarise(next(start, { place: there, view: view ?? {}, afterMs: 10 * MINUTE }))).toBe("replying | ");
   });
 
   test("a preferred node does not take the address from a live holder", () => {
@@ -102,8 +102,8 @@ describe("the pool prefers another node", () => {
     }
     expect(waits).toEqual([30, 60, 120, 240, 480, 960, 1920, 3600, 3600, 3600]);
     const quiet = next(at, { place: NONE, afterMs: 120 * MINUTE });
-    const calm = next(quiet, { place: PREFER_B });
-    expect(calm.wakeAt - calm.now).toBe(30_000);
+    const afterReset = next(quiet, { place: PREFER_B });
+    expect(afterReset.wakeAt - afterReset.now).toBe(30_000);
   });
 
   test("a successor that never announced must wait for the full delay again", () => {
@@ -117,7 +117,7 @@ describe("the pool prefers another node", () => {
     expect(held.wakeAt).toBe(held.now + 30_000);
     const seen = next(held, { place: PREFER_B, afterMs: 30_000 });
     expect(seen.wakeAt).toBe(seen.now + 60_000);
-    expect(summarise(next(seen, { place: PREFER_B, afterMs: 59_999 }))).toBe("answers | ");
+    expect(summarise(next(seen, { place: PREFER_B, afterMs: 59_999 }))).toBe("replying | ");
     expect(summarise(next(seen, { place: PREFER_B, afterMs: 60_000 }))).toMatch(/hand-over-preferred$/);
   });
 
@@ -126,7 +126,7 @@ describe("the pool prefers another node", () => {
     for (let epoch = 4; epoch < 10; epoch++) {
       other = moved(other, epoch, epoch % 2 === 0 ? "c" : "b", "hand-over-preferred");
     }
-    const lost = next(other, { world: peer("b", { lease: "expired" }) });
+    const lost = next(other, { view: peer("b", { lease: "expired" }) });
     expect(summarise(lost)).toBe("silent, probe (holder-lease-expired) | probe");
   });
 });
@@ -138,24 +138,24 @@ describe("the holder's node has a fault", () => {
   const noticed = next(HOLDING, { place: THERE });
 
   test("hands over to a healthy node after a short wait, in case others have the same fault", () => {
-    expect(summarise(noticed)).toBe("answers | ");
-    expect(summarise(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(noticed)).toBe("replying | ");
+    expect(summarise(next(noticed, { place: THERE, afterMs: 2_999 }))).toBe("replying | ");
     expect(summarise(next(noticed, { place: THERE, afterMs: 3_000 }))).toBe(
-      "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
+      "replying, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
 
   test("NetworkUnavailable waits 30 s: calico-node sets it at each start, and traffic flows", () => {
     const start = next(HOLDING, { place: unavailable });
-    expect(summarise(next(start, { place: unavailable, afterMs: 29_999 }))).toBe("answers | ");
+    expect(summarise(next(start, { place: unavailable, afterMs: 29_999 }))).toBe("replying | ");
     expect(summarise(next(start, { place: unavailable, afterMs: 30_000 }))).toBe(
-      "answers, hand-over 4 | write b@4 from a hand-over-network-unavailable",
+      "replying, hand-over 4 | write b@4 from a hand-over-network-unavailable",
     );
   });
 
   test("a second fault gets its own delay", () => {
     const start = next(next(HOLDING, { place: unavailable }), { place: THERE, afterMs: 29_000 });
-    expect(summarise(next(start, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(start, { place: THERE, afterMs: 2_999 }))).toBe("replying | ");
     expect(summarise(next(start, { place: THERE, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
   });
 
@@ -165,7 +165,7 @@ describe("the holder's node has a fault", () => {
     const fault = "hand-over-uplink-lost";
     const bestLost = { ...THERE, eligibility: { ...THERE.eligibility, usable: [{ ...best, fault }, eth0] } } as const;
     const start = next(HOLDING, { place: bestLost });
-    expect(summarise(next(start, { place: bestLost, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: bestLost, afterMs: 10 * MINUTE }))).toBe("replying | ");
     const ownLost = { ...NONE, eligibility: { ...NONE.eligibility, usable: [best, { ...eth0, fault }] } } as const;
     const other = next(HOLDING, { place: ownLost });
     expect(summarise(next(other, { place: ownLost, afterMs: 3_000 }))).toMatch(/hand-over-uplink-lost$/);
@@ -174,7 +174,7 @@ describe("the holder's node has a fault", () => {
   test("keeps the address when all nodes are demoted", () => {
     const all = placed("abc", { ...faulty, b: { demoted: true }, c: { demoted: true } });
     const start = next(HOLDING, { place: all });
-    expect(summarise(next(start, { place: all, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: all, afterMs: 10 * MINUTE }))).toBe("replying | ");
   });
 
   test("keeps the address when all nodes had the fault and one recovers first", () => {
@@ -183,19 +183,19 @@ describe("the holder's node has a fault", () => {
     const down = next(next(HOLDING, { place: all }), { place: all, afterMs: 10 * MINUTE });
     const first = placed("bac", { a: lost, c: lost });
     const found = next(next(down, { place: first }), { place: first, afterMs: 2_500 });
-    expect(summarise(found)).toBe("answers | ");
+    expect(summarise(found)).toBe("replying | ");
     const back = next(found, { place: NONE });
-    expect(summarise(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(back, { place: NONE, afterMs: 10 * MINUTE }))).toBe("replying | ");
     // Only this node's uplink stays lost, so the router was not the cause.
     expect(summarise(next(found, { place: first, afterMs: 500 }))).toBe(
-      "answers, hand-over 4 | write b@4 from a hand-over-uplink-lost",
+      "replying, hand-over 4 | write b@4 from a hand-over-uplink-lost",
     );
   });
 
   test("keeps the address when the node is merely not Ready, since traffic still flows", () => {
     const unready = placed("bca", { a: { demoted: true } });
     const start = next(HOLDING, { place: unready });
-    expect(summarise(next(start, { place: unready, afterMs: 10 * MINUTE }))).toBe("answers | ");
+    expect(summarise(next(start, { place: unready, afterMs: 10 * MINUTE }))).toBe("replying | ");
   });
 
   describe("externalTrafficPolicy Local", () => {
@@ -211,7 +211,7 @@ describe("the holder's node has a fault", () => {
 
     test("hands over at once when the Node is not Ready, since its endpoints will be removed", () => {
       expect(summarise(next(HOLDING, { place: local("bca", { a: demoted }) }))).toBe(
-        "answers, hand-over 4 | write b@4 from a hand-over-node-not-ready",
+        "replying, hand-over 4 | write b@4 from a hand-over-node-not-ready",
       );
     });
 
@@ -229,14 +229,14 @@ describe("the holder's node has a fault", () => {
       ["any node can forward the traffic", anywhere("bca", { a: demoted })],
     ])("nothing moves: %s", (_, there) => {
       const start = next(HOLDING, { place: there });
-      expect(summarise(next(start, { place: there, afterMs: 10 * MINUTE }))).toBe("answers | ");
+      expect(summarise(next(start, { place: there, afterMs: 10 * MINUTE }))).toBe("replying | ");
     });
   });
 
   test("keeps the address when the fault clears in time", () => {
     const well = next(noticed, { place: NONE, afterMs: 2_000 });
     const again = next(well, { place: THERE, afterMs: 500 });
-    expect(summarise(next(again, { place: THERE, afterMs: 2_999 }))).toBe("answers | ");
+    expect(summarise(next(again, { place: THERE, afterMs: 2_999 }))).toBe("replying | ");
   });
 
   test("delays the second move by 30 s and the third by 60 s", () => {

@@ -50,7 +50,7 @@ class Speaker {
     });
   }
 
-  async told(...inputs: readonly SpeakerInput[]): Promise<void> {
+  async receive(...inputs: readonly SpeakerInput[]): Promise<void> {
     for (const input of inputs) {
       if (input.type === "worker") this.#fromWorker(input.message);
       else this.#shell.post(input);
@@ -65,8 +65,8 @@ class Speaker {
   async unanswered(): Promise<void> {
     await this.time.advance(5_000);
     const probe = this.#toWorker.findLast((one) => one.type === "probe");
-    if (probe === undefined) throw new Error("nothing was asked");
-    await this.told(worker({ type: "probed", id: probe.id, address: ADDRESS, replies: [], sent: true }));
+    if (probe === undefined) throw new Error("no probe was requested");
+    await this.receive(worker({ type: "probed", id: probe.id, address: ADDRESS, replies: [], sent: true }));
   }
 
   /** `level reason: message` of each line since the last call. */
@@ -82,13 +82,13 @@ class Speaker {
 
 async function holding(level: LogLevel = "info"): Promise<Speaker> {
   const speaker = new Speaker(level);
-  await speaker.told(...STARTUP_INPUTS, vipEvent(record("n1", 3)));
+  await speaker.receive(...STARTUP_INPUTS, vipEvent(record("n1", 3)));
   return speaker;
 }
 
 test("logs an address getting its first holder", async () => {
   const speaker = new Speaker("info");
-  await speaker.told(...STARTUP_INPUTS, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
+  await speaker.receive(...STARTUP_INPUTS, { type: "virtual-ip", name: ADDRESS, vip: virtualIP(ADDRESS, 10) });
   await speaker.unanswered();
   expect(speaker.logSummaries()).toEqual([
     "info first-holder: Updated holder record",
@@ -100,8 +100,8 @@ test("logs an address getting its first holder", async () => {
 test("logs each address that moves off a drained node", async () => {
   const speaker = await holding();
   speaker.lines();
-  await speaker.told({ type: "node", name: "n1", node: nodeObject({ drained: true }) });
-  await speaker.told(
+  await speaker.receive({ type: "node", name: "n1", node: nodeObject({ drained: true }) });
+  await speaker.receive(
     worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), kind: "announcement" }),
   );
   expect(speaker.logSummaries()).toEqual([
@@ -113,7 +113,7 @@ test("logs each address that moves off a drained node", async () => {
 test("logs a foreign host that also replies for the address", async () => {
   const speaker = await holding();
   speaker.lines();
-  await speaker.told(
+  await speaker.receive(
     worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: FOREIGN, kind: "announcement" }),
   );
   expect(speaker.logSummaries()).toEqual([
@@ -128,10 +128,10 @@ test("logs a peer becoming unresponsive and recovering, but not each repeat of t
     ...{ type: "verdict", node: "n2", interface: "eth0", kind: "gone", addresses: [] },
     ...{ reachableVoters: 1, voters: 2, reachableNonVoters: 0, sinceLastReplyMs: 300 },
   };
-  await speaker.told(worker(verdict));
-  await speaker.told(worker(verdict));
+  await speaker.receive(worker(verdict));
+  await speaker.receive(worker(verdict));
   expect(speaker.logSummaries()).toEqual(["info gone: Probed host is unresponsive"]);
-  await speaker.told(worker({ type: "peer-returned", node: "n2", interface: "eth0" }));
+  await speaker.receive(worker({ type: "peer-returned", node: "n2", interface: "eth0" }));
   expect(speaker.logSummaries()).toEqual(["info gone: Probed host is no longer unresponsive"]);
 });
 
@@ -139,7 +139,7 @@ test("at debug level, logs received frames and each address's candidates, even w
   const speaker = await holding();
   speaker.lines();
   speaker.log.level = "debug";
-  await speaker.told(worker({ type: "peer-reached", node: "n2", interface: "eth0" }));
+  await speaker.receive(worker({ type: "peer-reached", node: "n2", interface: "eth0" }));
   expect(speaker.lines()).toMatchObject([
     { msg: "Received frame worker message", type: "peer-reached", node: "n2" },
     {
@@ -148,11 +148,11 @@ test("at debug level, logs received frames and each address's candidates, even w
       candidates: expect.stringMatching(/^(n1, n2|n2, n1)$/),
     },
   ]);
-  await speaker.told({ type: "node", name: "n2", node: nodeObject({ outOfService: true }) });
+  await speaker.receive({ type: "node", name: "n2", node: nodeObject({ outOfService: true }) });
   expect(speaker.lines()).toMatchObject([{ vip: ADDRESS, candidates: "n1", others: "n2: out-of-service" }]);
   speaker.log.level = "info";
-  await speaker.told({ type: "tick" });
+  await speaker.receive({ type: "tick" });
   speaker.log.level = "debug";
-  await speaker.told({ type: "tick" });
+  await speaker.receive({ type: "tick" });
   expect(speaker.lines()).toMatchObject([{ vip: ADDRESS }]);
 });

@@ -15,9 +15,9 @@ const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, coun
 
 test("reports broken paths by peer and interface, and counts them", async () => {
   const lines: string[] = [];
-  const say = (level: string) => (fields: Record<string, unknown>, message: string) =>
+  const logAt = (level: string) => (fields: Record<string, unknown>, message: string) =>
     void lines.push(`${level} ${String(fields["peer"])} ${String(fields["interface"])}: ${message}`);
-  const log: Logger = { ...silentLogger, warn: say("warn"), info: say("info") };
+  const log: Logger = { ...silentLogger, warn: logAt("warn"), info: logAt("info") };
   const gauges = new StateReporter(log);
   const show = (...paths: readonly (readonly [string, boolean])[]): void => {
     const map = new Map(paths.map(([key, isReported]) => [key, { ...BROKEN, isReported }]));
@@ -58,8 +58,18 @@ test("the gauges follow addresses that are announced, rewritten and deleted", as
 
 test("counts addresses in conflict with a foreign host while this node holds them", async () => {
   const foreign = { mac: "02:aa:00:00:00:01", sinceMs: 0 };
-  const serving = { interface: "eth0", mac: "02:00:00:00:00:01", generation: 1, sinceMs: 0, lastResort: 0 } as const;
-  const held = { ...initialAddressState(vipOf("10.0.0.1", undefined), 0), announcing: serving, foreignHost: foreign };
+  const announcement = {
+    interface: "eth0",
+    mac: "02:00:00:00:00:01",
+    generation: 1,
+    sinceMs: 0,
+    lastResort: 0,
+  } as const;
+  const held = {
+    ...initialAddressState(vipOf("10.0.0.1", undefined), 0),
+    announcing: announcement,
+    foreignHost: foreign,
+  };
   const addresses = [held, { ...held, foreignHost: undefined }, { ...held, announcing: undefined }];
   const state = initialSpeakerState("n1", "i-n1", 0);
   new StateReporter(silentLogger).update({

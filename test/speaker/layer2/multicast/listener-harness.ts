@@ -70,9 +70,9 @@ export class ListenerHarness {
 }
 /** A listener that has joined these groups and sent all its reports. */
 export function settled(groups: readonly number[], seed = 1): ListenerHarness {
-  const world = new ListenerHarness(seed);
-  world.join(...groups);
-  world.until(60_000);
-  world.forget();
-  return world;
+  const listener = new ListenerHarness(seed);
+  listener.join(...groups);
+  listener.until(60_000);
+  listener.forget();
+  return listener;
 }

@@ -6,9 +6,9 @@ import { endpointsOn, link, macOf, nodeObject, SERVICE, speakerLease, virtualIP 
 
 export const ADDRESS = "10.0.0.100";
 export const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
-export const lease = (node: string, revision: number, changes: Partial<SpeakerLease> = {}): SpeakerInput => ({
+export const lease = (node: string, resourceVersion: number, changes: Partial<SpeakerLease> = {}): SpeakerInput => ({
   type: "lease",
-  input: { type: "lease", lease: { ...speakerLease(node, `i-${node}`, revision), ...changes } },
+  input: { type: "lease", lease: { ...speakerLease(node, `i-${node}`, resourceVersion), ...changes } },
 });
 export const nodeInfo = (node: string) => ({
   nodeInfo: {

@@ -228,11 +228,11 @@ describe("shutdown", () => {
 
   test("a process that was only waiting exits without sending anything", () => {
     const waiting = run(STARTUP_INPUTS.filter((one) => one.type !== "own-lease"));
-    const asked = on(waiting.state, waiting.now + 1, { type: "shutdown" });
-    expect(on(asked.state, waiting.now + 50, event("ended")).effects).toEqual([
+    const requested = on(waiting.state, waiting.now + 1, { type: "shutdown" });
+    expect(on(requested.state, waiting.now + 50, event("ended")).effects).toEqual([
       { type: "exit", reason: "handed-over" },
     ]);
-    expect(on(asked.state, waiting.now + 1_600, { type: "tick" }).effects).toEqual([
+    expect(on(requested.state, waiting.now + 1_600, { type: "tick" }).effects).toEqual([
       { type: "exit", reason: "handed-over" },
     ]);
   });

@@ -22,9 +22,9 @@ test("re-announces each address that the record gives this node, on all its inte
     { address: "10.0.0.1", interface: "eth1" },
     ...["10.0.0.2", "10.0.0.3", "10.0.0.4"].map((address) => ({ address, interface: "eth0" })),
   ];
-  const said = { type: "announce", address: "10.0.0.1", reason: "first-holder", once: true };
+  const announcement = { type: "announce", address: "10.0.0.1", reason: "first-holder", once: true };
   expect(announceHeldAddressesOnce({ node: "n1", table }, addresses)).toEqual([
-    { ...said, interface: "eth0" },
-    { ...said, interface: "eth1" },
+    { ...announcement, interface: "eth0" },
+    { ...announcement, interface: "eth1" },
   ]);
 });

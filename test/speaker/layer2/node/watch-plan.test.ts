@@ -77,8 +77,8 @@ describe("a speaker's plan when some nodes are down", () => {
     end(cluster, "n5");
     cluster.run(20_000);
     const { text } = cluster.processes.get("n1")?.[0]?.state.sentWatchPlan ?? {};
-    const { targets: stations } = JSON.parse(text ?? "").segments[0];
-    return (stations as readonly { node: string; isVoter: boolean; watched: boolean }[]).filter(
+    const { targets } = JSON.parse(text ?? "").segments[0];
+    return (targets as readonly { node: string; isVoter: boolean; watched: boolean }[]).filter(
       (one) => one.node !== "",
     );
   }
@@ -88,15 +88,15 @@ describe("a speaker's plan when some nodes are down", () => {
     ["a node without a speaker", (cluster: Cluster, node: string) => cluster.kill(node)],
     ["a node without carrier on this segment", (cluster: Cluster, node: string) => cluster.unplug(node)],
   ])("%s is still a target, but does not count and is not in the ring", (_, end) => {
-    const stations = planAfter(end);
-    expect(stations.map((one) => [one.node, one.isVoter, one.watched])).toEqual(
+    const targets = planAfter(end);
+    expect(targets.map((one) => [one.node, one.isVoter, one.watched])).toEqual(
       NAMES.slice(1).map((node) => [node, node !== "n5", node !== "n5"]),
     );
   });
 
   test("every node counts when all are alive", () => {
-    const stations = planAfter(() => {});
-    expect(stations.map((one) => one.isVoter)).toEqual([true, true, true, true]);
+    const targets = planAfter(() => {});
+    expect(targets.map((one) => one.isVoter)).toEqual([true, true, true, true]);
   });
 });
 
@@ -152,7 +152,7 @@ describe("the plan for an interface without an IPv4 address or subnet", () => {
     readonly bondMacs: readonly string[];
   }
 
-  function stationsOf(
+  function targetsOf(
     node: string,
     namesOf: (other: string) => string,
     altNames: readonly string[] = [],
@@ -186,24 +186,24 @@ describe("the plan for an interface without an IPv4 address or subnet", () => {
   test("the ring has every node with the same interface name, and three of them watch the holder", () => {
     const others = NODES.filter((node) => node !== "n1");
     for (const node of NODES) {
-      const stations = stationsOf(node, () => "eth0").map((one) => one.node);
-      expect(stations).toEqual(NODES.filter((other) => other !== node));
+      const targets = targetsOf(node, () => "eth0").map((one) => one.node);
+      expect(targets).toEqual(NODES.filter((other) => other !== node));
     }
-    const watchers = others.filter((node) => stationsOf(node, () => "eth0").find((one) => one.node === "n1")?.watched);
+    const watchers = others.filter((node) => targetsOf(node, () => "eth0").find((one) => one.node === "n1")?.watched);
     expect(watchers).toHaveLength(WATCHERS_PER_NODE);
   });
 
   test("an alternative interface name matches too", () => {
-    const stations = stationsOf("n2", () => "enp1s0", ["eth0"]).map((one) => one.node);
-    expect(stations).toEqual(NODES.filter((other) => other !== "n2"));
+    const targets = targetsOf("n2", () => "enp1s0", ["eth0"]).map((one) => one.node);
+    expect(targets).toEqual(NODES.filter((other) => other !== "n2"));
   });
 
   test("each target also has the bond MACs from its Lease", () => {
-    expect(stationsOf("n2", () => "eth0").map((one) => one.bondMacs)).toEqual(NODES.slice(1).map(() => bondMacs));
+    expect(targetsOf("n2", () => "eth0").map((one) => one.bondMacs)).toEqual(NODES.slice(1).map(() => bondMacs));
   });
 
   test("a different name does not match, but the holder is a target whatever its interface is called", () => {
     const names = (other: string) => (other === "n1" || other === "n3" ? "eth9" : "eth0");
-    expect(stationsOf("n2", names).map((one) => one.node)).toEqual(["n1", "n4", "n5", "n6"]);
+    expect(targetsOf("n2", names).map((one) => one.node)).toEqual(["n1", "n4", "n5", "n6"]);
   });
 });

@@ -31,7 +31,7 @@ function play(inputs: readonly (readonly [number, ProberInput])[], until = 10_00
     for (const effect of result.effects) seen.push([now, effect]);
   };
   const catchUp = (to: number) => {
-    for (let turns = 0; wakeAt !== undefined && wakeAt <= to && turns < 100_000; turns++)
+    for (let iterations = 0; wakeAt !== undefined && wakeAt <= to && iterations < 100_000; iterations++)
       step({ type: "tick" }, wakeAt);
   };
   for (const [now, input] of inputs) {
@@ -42,7 +42,7 @@ function play(inputs: readonly (readonly [number, ProberInput])[], until = 10_00
   return { seen, state };
 }
 
-const asks = (seen: readonly (readonly [number, ProberEffect])[]) =>
+const probeTimes = (seen: readonly (readonly [number, ProberEffect])[]) =>
   seen.filter(([, e]) => e.type === "send-probe").map(([at]) => at);
 const ends = (seen: readonly (readonly [number, ProberEffect])[]) =>
   seen.flatMap(([at, e]) => (e.type === "probed" ? [{ at, id: e.id, replies: e.replies, sent: e.sent }] : []));
@@ -50,7 +50,7 @@ const ends = (seen: readonly (readonly [number, ProberEffect])[]) =>
 describe("the prober", () => {
   test("probes three times, 100 ms apart, and ends 100 ms after the last", () => {
     const { seen, state } = play([[50, { type: "probe", requests: [request(1, "10.0.0.1")] }]]);
-    expect(asks(seen)).toEqual([50, 150, 250]);
+    expect(probeTimes(seen)).toEqual([50, 150, 250]);
     expect(ends(seen)).toEqual([{ at: 350, id: 1, replies: [], sent: true }]);
     expect(state.probes.size).toBe(0);
   });
@@ -60,7 +60,7 @@ describe("the prober", () => {
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [120, { type: "replies", replies: [answer("10.0.0.1", B), answer("10.0.0.1", A), answer("10.0.0.1", B)] }],
     ]);
-    expect(asks(seen)).toEqual([0, 100]);
+    expect(probeTimes(seen)).toEqual([0, 100]);
     expect(ends(seen)).toEqual([{ at: 120, id: 1, replies: [B, A], sent: true }]);
   });
 
@@ -87,13 +87,13 @@ describe("the prober", () => {
       ]),
     );
     expect(ends(seen)).toEqual([{ at: 600, id: 1, replies: [], sent: true }]);
-    const lives = play([start, [210, { type: "replies", replies: [answer("10.0.0.1", A)] }]]);
-    expect(ends(lives.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
-    const everybody = play([
+    const alive = play([start, [210, { type: "replies", replies: [answer("10.0.0.1", A)] }]]);
+    expect(ends(alive.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
+    const broadcast = play([
       [0, { type: "probe", requests: [request(1, "10.0.0.1")] }],
       [210, toDetector],
     ]);
-    expect(ends(everybody.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
+    expect(ends(broadcast.seen)).toEqual([{ at: 210, id: 1, replies: [A], sent: true }]);
   });
 
   test("ignores a reply after the probe has ended", () => {
@@ -133,7 +133,7 @@ describe("the prober", () => {
   test("completes 500 simultaneous probes at no more than 500 frames a second", () => {
     const requests = Array.from({ length: 500 }, (_, i) => request(i, `10.0.${i >> 8}.${i & 255}`));
     const { seen } = play([[0, { type: "probe", requests }]]);
-    const times = asks(seen);
+    const times = probeTimes(seen);
     expect(times).toHaveLength(1500);
     const most = Math.max(...times.map((at) => times.filter((other) => other >= at && other < at + 1000).length));
     expect(most).toBeLessThanOrEqual(511);

@@ -92,7 +92,7 @@ const index = buildIndex({
 describe("decoders", () => {
   test("Ethernet: returns a header that round-trips, or too short", () => {
     forEachInput(
-      (dice) => mutateBytes(dice, frames),
+      (random) => mutateBytes(random, frames),
       (input) => {
         const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeEthernet(bytes, at, end));
         assertSame(one, other);
@@ -107,7 +107,7 @@ describe("decoders", () => {
 
   test("ARP: returns a packet that round-trips, or a known drop reason", () => {
     forEachInput(
-      (dice) => mutateBytes(dice, payloads),
+      (random) => mutateBytes(random, payloads),
       (input) => {
         const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeArp(bytes, at, end));
         assertSame(one, other);
@@ -121,7 +121,7 @@ describe("decoders", () => {
 
   test("neighbour discovery: returns a message that round-trips, or a known drop reason", () => {
     forEachInput(
-      (dice) => mutateFrame(dice, frames).slice(14),
+      (random) => mutateFrame(random, frames).slice(14),
       (input) => {
         const [one, other] = decodeTwice(input, ({ bytes, at, end }) => decodeNd(bytes, at, end));
         assertSame(one, other);
@@ -138,11 +138,11 @@ describe("decoders", () => {
     const redirect = recorded.get("redirect") as Uint8Array;
     let read = 0;
     forEachInput(
-      (dice) => mutateBytes(dice, [redirect]),
+      (random) => mutateBytes(random, [redirect]),
       (input) => {
         const [one, other] = decodeTwice(input, ({ bytes, at, end }) => {
-          const told = readRedirect(bytes, at, end);
-          return told && { ...told, targetOffset: told.targetOffset - at };
+          const decoded = readRedirect(bytes, at, end);
+          return decoded && { ...decoded, targetOffset: decoded.targetOffset - at };
         });
         assertSame(one, other);
         if (one === undefined) return;
@@ -163,7 +163,7 @@ describe("decoders", () => {
       .map((echo) => encodeEchoRequest(echo))
       .flatMap((icmp) => [icmp, Uint8Array.of(0x45, ...new Uint8Array(19), ...icmp)]);
     forEachInput(
-      (dice) => mutateBytes(dice, valid),
+      (random) => mutateBytes(random, valid),
       (input) => {
         for (const echo of echoes) assertSame(typeof isEchoReply(input, echo), "boolean");
       },
@@ -183,7 +183,7 @@ describe("the responder", () => {
       rest: toHex(out.subarray(0, 32)) + toHex(out.subarray(32 + length)),
     };
   };
-  const told = ({ bytes, at, end }: EmbeddedInput) => ({
+  const decoded = ({ bytes, at, end }: EmbeddedInput) => ({
     ...answered(bytes, at, end),
     heard: detectClaim(index, bytes, at, end),
     alarm: answered(bytes, at, end).outcome === "not-held-here" ? detectAlarm(index, bytes, at, end) : undefined,
@@ -192,9 +192,9 @@ describe("the responder", () => {
   test("replies to a mutated frame only with a complete, valid frame for an address that it holds", () => {
     const seen = new Set<string>();
     forEachInput(
-      (dice) => mutateFrame(dice, frames),
+      (random) => mutateFrame(random, frames),
       (input) => {
-        const [one, other] = decodeTwice(input, told);
+        const [one, other] = decodeTwice(input, decoded);
         assertSame(one, other);
         seen.add(one.outcome);
         assertSame([one.outcome, OUTCOMES.has(one.outcome)], [one.outcome, true]);
@@ -241,10 +241,10 @@ describe("the responder", () => {
 
   test("every truncation of every recorded frame is dropped, or is the whole message without padding", () => {
     for (const [name, whole] of recorded) {
-      const expected = told({ bytes: whole, at: 0, end: whole.length });
+      const expected = decoded({ bytes: whole, at: 0, end: whole.length });
       const message = whole[12] === 0x08 ? 42 : 14 + 40 + ((whole[18] as number) << 8) + (whole[19] as number);
       for (let length = 0; length < whole.length; length++) {
-        const [one, other] = decodeTwice(whole.slice(0, length), told);
+        const [one, other] = decodeTwice(whole.slice(0, length), decoded);
         assertSame(one, other);
         if (length < message)
           expect([name, length, one.length, one.heard, one.alarm]).toEqual([name, length, 0, undefined, undefined]);
@@ -262,7 +262,7 @@ describe("the responder", () => {
         if (unprotected(bit)) continue;
         const bytes = whole.slice();
         flip(bytes, bit);
-        const { length, heard } = told({ bytes, at: 0, end: bytes.length });
+        const { length, heard } = decoded({ bytes, at: 0, end: bytes.length });
         expect([name, bit, length, heard]).toEqual([name, bit, 0, undefined]);
       }
     }

@@ -49,28 +49,28 @@ const EDGES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 16, 23, 24, 32, 40, 127, 128, 135, 136
  * Mutates a valid input: truncates or extends it, flips bits, sets boundary values, splices two inputs, or returns
  * noise.
  */
-export function mutateBytes(dice: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
-  const one = dice.of(valid);
-  switch (dice.below(7)) {
+export function mutateBytes(random: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
+  const one = random.of(valid);
+  switch (random.below(7)) {
     case 0:
-      return dice.bytes(dice.below(160));
+      return random.bytes(random.below(160));
     case 1:
-      return one.slice(0, dice.below(one.length + 1));
+      return one.slice(0, random.below(one.length + 1));
     case 2:
-      return Uint8Array.of(...one, ...dice.bytes(dice.below(64)));
+      return Uint8Array.of(...one, ...random.bytes(random.below(64)));
     case 3: {
-      const other = dice.of(valid);
-      const cut = dice.below(one.length);
+      const other = random.of(valid);
+      const cut = random.below(one.length);
       return Uint8Array.of(...one.subarray(0, cut), ...other.subarray(Math.min(cut, other.length)));
     }
     case 4: {
       const bytes = one.slice();
-      for (let flips = 1 + dice.below(4); flips > 0; flips--) flip(bytes, dice.below(bytes.length * 8));
+      for (let flips = 1 + random.below(4); flips > 0; flips--) flip(bytes, random.below(bytes.length * 8));
       return bytes;
     }
     default: {
       const bytes = one.slice();
-      for (let fields = 1 + dice.below(3); fields > 0; fields--) bytes[dice.below(bytes.length)] = dice.of(EDGES);
+      for (let fields = 1 + random.below(3); fields > 0; fields--) bytes[random.below(bytes.length)] = random.of(EDGES);
       return bytes;
     }
   }
@@ -80,10 +80,10 @@ export function mutateBytes(dice: FuzzRandom, valid: readonly Uint8Array[]): Uin
  * Like `mutateBytes`, but half of the IPv6 frames get a valid checksum, so that the code after the checksum test is
  * reached.
  */
-export function mutateFrame(dice: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
-  const bytes = mutateBytes(dice, valid);
+export function mutateFrame(random: FuzzRandom, valid: readonly Uint8Array[]): Uint8Array {
+  const bytes = mutateBytes(random, valid);
   const isIpv6 = validateIpv6(bytes, ETHERNET_HEADER_BYTES, bytes.length) === undefined;
-  if (isIpv6 && bytes.length >= ETHERNET_HEADER_BYTES + 44 && dice.below(2) === 0)
+  if (isIpv6 && bytes.length >= ETHERNET_HEADER_BYTES + 44 && random.below(2) === 0)
     writeChecksum(bytes, ETHERNET_HEADER_BYTES);
   return bytes;
 }
@@ -112,13 +112,13 @@ export function decodeTwice<T>(input: Uint8Array, decode: (one: EmbeddedInput) =
 
 /** Calls `check` with many inputs, and adds the input to any error that it throws. */
 export function forEachInput(
-  make: (dice: FuzzRandom) => Uint8Array,
+  make: (random: FuzzRandom) => Uint8Array,
   check: (input: Uint8Array) => void,
   runs = RUNS,
 ): void {
-  const dice = new FuzzRandom(SEED);
+  const random = new FuzzRandom(SEED);
   for (let run = 0; run < runs; run++) {
-    const input = make(dice);
+    const input = make(random);
     try {
       check(input);
     } catch (thrown) {

@@ -32,9 +32,9 @@ test("returns a query or a known drop reason, and reaches every kind of query", 
   const queries = [...recorded].flatMap(([name, one]) => (name.includes("query") ? [one] : []));
   const seen = new Set<string>();
   forEachInput(
-    (dice) => {
-      const input = mutateBytes(dice, queries);
-      return dice.below(4) === 0 ? input : finishMld(input.slice());
+    (random) => {
+      const input = mutateBytes(random, queries);
+      return random.below(4) === 0 ? input : finishMld(input.slice());
     },
     (input) => {
       const [one, other] = decodeTwice(input.slice(14), ({ bytes, at, end }) => decodeMldQuery(bytes, at, end));

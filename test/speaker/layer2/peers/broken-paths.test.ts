@@ -69,12 +69,12 @@ function stateOf(brokenPaths: BrokenPaths, changes: Changes = {}, now = NOW): Sp
   };
 }
 
-const missed = (apart: BrokenPaths, changes: Changes = {}, now = NOW): BrokenPaths =>
-  onDeclaredUnreachable(stateOf(apart, changes, now), new Set([KEY]), now);
+const missed = (paths: BrokenPaths, changes: Changes = {}, now = NOW): BrokenPaths =>
+  onDeclaredUnreachable(stateOf(paths, changes, now), new Set([KEY]), now);
 const MISSED = missed(new Map());
-const later = (ms: number, apart: BrokenPaths = MISSED, changes: Changes = {}): BrokenPaths =>
-  refreshBrokenPaths(stateOf(apart, changes, NOW + ms), NOW + ms);
-const one = (apart: BrokenPaths): BrokenPath | undefined => apart.get(KEY);
+const later = (ms: number, paths: BrokenPaths = MISSED, changes: Changes = {}): BrokenPaths =>
+  refreshBrokenPaths(stateOf(paths, changes, NOW + ms), NOW + ms);
+const one = (paths: BrokenPaths): BrokenPath | undefined => paths.get(KEY);
 
 /** Cases in which no reply can arrive, so a missing reply proves nothing. */
 const UNPROBEABLE: readonly (readonly [string, Changes])[] = [
@@ -106,14 +106,14 @@ describe("the path to a peer that took over from this node", () => {
 
 describe("reporting to the operator", () => {
   test("reports a peer that has not replied for five seconds while its Lease is renewed", () => {
-    const told = (apart: BrokenPaths): readonly string[] =>
-      reportedBrokenPaths(apart, isolatedInterfaces(stateOf(apart)));
-    expect(told(later(TIMES.brokenPathReportMs - 1))).toEqual([]);
-    expect(told(later(TIMES.brokenPathReportMs, MISSED, { renewedMs: 0 }))).toEqual([]);
-    expect(told(later(TIMES.brokenPathReportMs))).toEqual([KEY]);
-    expect(told(later(TIMES.brokenPathReportMs + 1_000, later(TIMES.brokenPathReportMs), { renewedMs: 0 }))).toEqual([
-      KEY,
-    ]);
+    const reported = (paths: BrokenPaths): readonly string[] =>
+      reportedBrokenPaths(paths, isolatedInterfaces(stateOf(paths)));
+    expect(reported(later(TIMES.brokenPathReportMs - 1))).toEqual([]);
+    expect(reported(later(TIMES.brokenPathReportMs, MISSED, { renewedMs: 0 }))).toEqual([]);
+    expect(reported(later(TIMES.brokenPathReportMs))).toEqual([KEY]);
+    expect(
+      reported(later(TIMES.brokenPathReportMs + 1_000, later(TIMES.brokenPathReportMs), { renewedMs: 0 })),
+    ).toEqual([KEY]);
   });
 
   test("reports nothing while this node is isolated, since its own port may be dead", () => {
@@ -140,14 +140,14 @@ describe("the hold-off when no other node can take over", () => {
 
   test("doubles each time the peer takes over again, up to an hour", () => {
     const pauses: number[] = [];
-    let [apart, at] = [MISSED, 0];
+    let [paths, at] = [MISSED, 0];
     for (let times = 0; times < 9; times++) {
-      const pauseMs = (one(apart)?.untilMs ?? 0) - NOW - at;
+      const pauseMs = (one(paths)?.untilMs ?? 0) - NOW - at;
       pauses.push(pauseMs / 1_000);
       at += pauseMs;
-      apart = missed(apart, {}, NOW + at);
+      paths = missed(paths, {}, NOW + at);
     }
     expect(pauses).toEqual([30, 60, 120, 240, 480, 960, 1_920, 3_600, 3_600]);
-    expect(one(apart)?.sinceMs).toBe(NOW);
+    expect(one(paths)?.sinceMs).toBe(NOW);
   });
 });

@@ -13,14 +13,14 @@ import { endpointsOn, link, nodeObject, SERVICE, speakerLease, virtualIP } from 
 const ADDRESS = "10.0.0.100";
 const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
 const linked = (carrier: boolean): SpeakerInput => worker({ type: "links", links: [link("n1", carrier)] });
-const hears = (connectivity: boolean, sinceLastReplyMs = 0): SpeakerInput =>
+const connectivityReport = (connectivity: boolean, sinceLastReplyMs = 0): SpeakerInput =>
   worker({ type: "connectivity", interface: "eth0", connected: connectivity, sinceLastReplyMs });
 
-let revision = 10;
+let resourceVersion = 10;
 /** The Lease of this node as the watch shows it. */
 function ownLease(connectivity: Readonly<Record<string, boolean>>): SpeakerInput {
-  revision += 1;
-  const lease = speakerLease("n1", "i-n1", revision);
+  resourceVersion += 1;
+  const lease = speakerLease("n1", "i-n1", resourceVersion);
   return {
     type: "lease",
     input: { type: "lease", lease: { ...lease, nodeInfo: { ...lease.nodeInfo, connectivity } } },
@@ -38,36 +38,41 @@ const KNOWN: readonly SpeakerInput[] = [
 /** Applies the inputs 100 ms apart, and returns each change to the connectivity published in the Lease. */
 function once(...inputs: readonly SpeakerInput[]): {
   readonly state: SpeakerState;
-  readonly told: readonly unknown[];
+  readonly published: readonly unknown[];
 } {
   let now = 1_000;
-  const told: unknown[] = [];
+  const published: unknown[] = [];
   let { state } = stepSpeaker(initialSpeakerState("n1", "i-n1", now), KNOWN, now);
   for (const input of inputs) {
     now += 100;
     const step = stepSpeaker(state, [input], now);
     state = step.state;
-    for (const effect of step.effects) if (effect.type === "node-info") told.push(effect.nodeInfo.connectivity);
+    for (const effect of step.effects) if (effect.type === "node-info") published.push(effect.nodeInfo.connectivity);
   }
-  return { state, told };
+  return { state, published };
 }
 
 describe("the connectivity in the Lease", () => {
   test("is absent until the first reply, then follows each change", () => {
     expect(connectivityToPublish(once().state)).toEqual({});
-    const { told } = once(hears(true), hears(true), hears(false, 3_000), hears(true));
-    expect(told).toEqual([{ eth0: true }, { eth0: false }, { eth0: true }]);
+    const { published } = once(
+      connectivityReport(true),
+      connectivityReport(true),
+      connectivityReport(false, 3_000),
+      connectivityReport(true),
+    );
+    expect(published).toEqual([{ eth0: true }, { eth0: false }, { eth0: true }]);
   });
 
   test("is cleared when carrier is lost, since the cable may go into another switch", () => {
-    const { told } = once(hears(true), linked(false), linked(true));
-    expect(told.at(-1)).toEqual({});
+    const { published } = once(connectivityReport(true), linked(false), linked(true));
+    expect(published.at(-1)).toEqual({});
   });
 
   test("stays isolated across a restart until a host replies, since a restart does not fix a port", () => {
     const { state } = once(ownLease({ eth0: false }));
     expect(connectivityToPublish(state)).toEqual({ eth0: false });
-    const later = once(ownLease({ eth0: false }), hears(true));
+    const later = once(ownLease({ eth0: false }), connectivityReport(true));
     expect(connectivityToPublish(later.state)).toEqual({ eth0: true });
   });
 
@@ -78,13 +83,23 @@ describe("the connectivity in the Lease", () => {
 
 describe("the node's own view", () => {
   test("is isolated as soon as the detector reports it", () => {
-    expect(connectivityForElection(once(ownLease({ eth0: true }), hears(true), hears(false, 3_000)).state)).toEqual({
+    expect(
+      connectivityForElection(
+        once(ownLease({ eth0: true }), connectivityReport(true), connectivityReport(false, 3_000)).state,
+      ),
+    ).toEqual({
       eth0: false,
     });
   });
 
   test("stays isolated until peers can see the recovery, so that all nodes agree on the order", () => {
-    const recovered = [hears(true), ownLease({ eth0: true }), hears(false), ownLease({ eth0: false }), hears(true)];
+    const recovered = [
+      connectivityReport(true),
+      ownLease({ eth0: true }),
+      connectivityReport(false),
+      ownLease({ eth0: false }),
+      connectivityReport(true),
+    ];
     expect(connectivityForElection(once(...recovered).state)).toEqual({ eth0: false });
     expect(connectivityForElection(once(...recovered, ownLease({ eth0: true })).state)).toEqual({ eth0: true });
   });
@@ -92,22 +107,27 @@ describe("the node's own view", () => {
   test("recomputes the candidate order when only its Lease's connectivity changes", () => {
     const ownOf = (state: SpeakerState) =>
       [...(state.placements.get(ADDRESS)?.candidates.values() ?? [])].map((one) => one.hasConnectivity);
-    const back = [hears(true), hears(false), ownLease({ eth0: false }), hears(true)];
+    const back = [
+      connectivityReport(true),
+      connectivityReport(false),
+      ownLease({ eth0: false }),
+      connectivityReport(true),
+    ];
     expect(ownOf(once(...back).state)).toEqual([false]);
     expect(ownOf(once(...back, ownLease({ eth0: true })).state)).toEqual([true]);
   });
 
   test("keeps the time of the last reply on the main thread's clock", () => {
-    const { state } = once(hears(true), hears(false, 150));
+    const { state } = once(connectivityReport(true), connectivityReport(false, 150));
     expect(state.connectivity.get("eth0")).toEqual({ connected: false, sinceMs: 1_000, lastReplyMs: 1_050 });
   });
 
   test("counts the isolated interface in the metric, even without a verdict", () => {
-    expect(isolatedInterfaces(once(hears(true)).state)).toEqual([]);
-    expect(isolatedInterfaces(once(hears(true), hears(false)).state)).toEqual(["eth0"]);
+    expect(isolatedInterfaces(once(connectivityReport(true)).state)).toEqual([]);
+    expect(isolatedInterfaces(once(connectivityReport(true), connectivityReport(false)).state)).toEqual(["eth0"]);
   });
 
   test("ignores a late report for an interface that is no longer probed", () => {
-    expect(connectivityToPublish(once(linked(false), hears(true)).state)).toEqual({});
+    expect(connectivityToPublish(once(linked(false), connectivityReport(true)).state)).toEqual({});
   });
 });

@@ -10,13 +10,13 @@ class Observer {
   #peers: PeersState = initialPeers("n1", 0);
   #seen: PeerSources = { peerLeases: this.#peers, nodes: new Map(), canEvaluateLeases: true, peers: new Map() };
 
-  tell(input: PeersInput): void {
+  apply(input: PeersInput): void {
     this.#peers = stepPeers(this.#peers, input, this.now).state;
     this.look();
   }
 
   renew(node: string, instance = `i-${node}`): void {
-    this.tell({ type: "lease", lease: speakerLease(node, instance, this.now + 1) });
+    this.apply({ type: "lease", lease: speakerLease(node, instance, this.now + 1) });
   }
 
   /** Advances time. This node's own renewals appear in the watch every three seconds. */
@@ -68,7 +68,7 @@ test("a released Lease does not count", () => {
 test("a Lease that expired before an API outage does not count during it, or when ages restart afterwards", () => {
   const one = observer();
   one.advance(LEASE_EXPIRY_MS + 3_000);
-  one.tell({ type: "pulse-lost" });
+  one.apply({ type: "pulse-lost" });
   expect(one.counts).toEqual(["fresh", false]);
   one.now += 30_000;
   one.advance(6_000);
@@ -81,8 +81,8 @@ test("a Lease that expired before an API outage does not count during it, or whe
 test("another node's write to an expired Lease does not make it count again", () => {
   const one = observer();
   one.advance(LEASE_EXPIRY_MS + 3_000);
-  one.tell({ type: "pulse-lost" });
-  one.tell({
+  one.apply({ type: "pulse-lost" });
+  one.apply({
     type: "lease",
     lease: {
       ...one.seen,
@@ -94,7 +94,7 @@ test("another node's write to an expired Lease does not make it count again", ()
 
 test("a Lease that was fresh before an outage counts throughout it", () => {
   const one = observer();
-  one.tell({ type: "pulse-lost" });
+  one.apply({ type: "pulse-lost" });
   one.now += 30_000;
   one.look();
   expect(one.counts).toEqual(["fresh", true]);

@@ -16,11 +16,11 @@ const KEY = "n2 eth0";
 
 /** n2's last renewal was seen `unchangedMs` ago, and this node's own renewals appear in the watch. */
 function peersAfter(unchangedMs: number): PeersState {
-  const lease = (node: string, revision: number, at: number, state: PeersState): PeersState =>
-    stepPeers(state, { type: "lease", lease: speakerLease(node, `i-${node}`, revision) }, at).state;
-  const born = lease("n1", 1, NOW - 30_000, initialPeers("n1", NOW - 30_000));
-  const judged = lease("n2", 2, NOW - unchangedMs, born);
-  let state = judged;
+  const lease = (node: string, resourceVersion: number, at: number, state: PeersState): PeersState =>
+    stepPeers(state, { type: "lease", lease: speakerLease(node, `i-${node}`, resourceVersion) }, at).state;
+  const started = lease("n1", 1, NOW - 30_000, initialPeers("n1", NOW - 30_000));
+  const renewed = lease("n2", 2, NOW - unchangedMs, started);
+  let state = renewed;
   for (let at = NOW - 27_000; at <= NOW; at += 3_000) state = lease("n1", 100_000 + at, at, state);
   return state;
 }
@@ -48,7 +48,7 @@ function stateOf({ kind = "gone", reachableVoters, voters, lease = "fresh", ...r
     reachableNonVoters,
   };
   const times = { lastReplyMs: NOW - 800, sinceMs: NOW - 500, reportedMs: NOW - 500 };
-  const told = { instance: "i-n2", ...times, actionable: false, brokenPath: undefined };
+  const evaluation = { instance: "i-n2", ...times, actionable: false, brokenPath: undefined };
   const speaker = {
     instance: "i-n2",
     expired: lease === "expired",
@@ -68,7 +68,7 @@ function stateOf({ kind = "gone", reachableVoters, voters, lease = "fresh", ...r
     peers: new Map([
       ["n2", { name: "n2", node: undefined, speaker, lease, isVoter: true, segments: {}, leaseFingerprint: "" }],
     ]),
-    verdicts: new Map([[KEY, { ...verdict, ...told }]]),
+    verdicts: new Map([[KEY, { ...verdict, ...evaluation }]]),
   };
 }
 

@@ -78,8 +78,8 @@ test.each(Object.entries(FRAMES))("%s", (reason, bytes) => {
 });
 
 test("counts as malformed only what no well-behaved host sends", () => {
-  const everyday = Object.keys(FRAMES).filter((reason) => !isMalformed(reason));
-  expect(everyday).toEqual([
+  const normal = Object.keys(FRAMES).filter((reason) => !isMalformed(reason));
+  expect(normal).toEqual([
     "ethernet-type",
     "not-a-request",
     "announcement",
@@ -94,7 +94,7 @@ describe("the log", () => {
   const lines: unknown[] = [];
   const log: Logger = { ...silentLogger, warn: (fields) => lines.push(fields) };
   const drops = new DropLog(log);
-  const tell = (nowMs: number, counters: Record<string, number>) => {
+  const report = (nowMs: number, counters: Record<string, number>) => {
     lines.length = 0;
     drops.update(
       { type: "counters", counters, senders: { "nd-checksum": "02:00:00:00:00:66", "arp-short": "02:00:00:00:00:67" } },
@@ -103,27 +103,27 @@ describe("the log", () => {
     return lines;
   };
   test("logs the first drop and its sender at once, then a summary once a minute", () => {
-    expect(tell(0, { "arp-reply": 9, "unknown-address": 1000 })).toEqual([]);
-    expect(tell(10_000, { "arp-reply": 9, "nd-checksum": 3 })).toEqual([
+    expect(report(0, { "arp-reply": 9, "unknown-address": 1000 })).toEqual([]);
+    expect(report(10_000, { "arp-reply": 9, "nd-checksum": 3 })).toEqual([
       { frames: { "nd-checksum": 3 }, lastSender: { "nd-checksum": "02:00:00:00:00:66" } },
     ]);
-    expect(tell(69_999, { "nd-checksum": 500_000, "arp-short": 1 })).toEqual([]);
-    expect(tell(70_000, { "nd-checksum": 600_000, "arp-short": 1, "receive-dropped": 7 })).toEqual([
+    expect(report(69_999, { "nd-checksum": 500_000, "arp-short": 1 })).toEqual([]);
+    expect(report(70_000, { "nd-checksum": 600_000, "arp-short": 1, "receive-dropped": 7 })).toEqual([
       {
         frames: { "nd-checksum": 599_997, "arp-short": 1, "receive-dropped": 7 },
         lastSender: { "nd-checksum": "02:00:00:00:00:66", "arp-short": "02:00:00:00:00:67" },
       },
     ]);
-    expect(tell(1_000_000, { "nd-checksum": 600_000, "arp-short": 1, "receive-dropped": 7, "arp-reply": 10 })).toEqual(
-      [],
-    );
+    expect(
+      report(1_000_000, { "nd-checksum": 600_000, "arp-short": 1, "receive-dropped": 7, "arp-reply": 10 }),
+    ).toEqual([]);
   });
 });
 
 test("every reason is a label of berth_speaker_frames_total", async () => {
   new FrameCounters().update(Object.fromEntries(Object.keys(FRAMES).map((reason, place) => [reason, place + 1])));
-  const shown = (await renderMetrics()).split("\n").filter((line) => line.startsWith("berth_speaker_frames_total{"));
-  expect(shown).toEqual([
+  const samples = (await renderMetrics()).split("\n").filter((line) => line.startsWith("berth_speaker_frames_total{"));
+  expect(samples).toEqual([
     'berth_speaker_frames_total{what="receive-dropped"} 0',
     ...Object.keys(FRAMES).map((reason, place) => `berth_speaker_frames_total{what="${reason}"} ${place + 1}`),
   ]);

@@ -112,9 +112,9 @@ describe("the responder", () => {
     for (const name of kernels) expect(answer(of("0a:00:00:00:00:0a"), eth0, frame(name)).outcome).toBe("na-reply");
     for (const name of ["ns-dad", "arp-request"]) expect(answer(of(A), eth0, frame(name)).outcome).toMatch(/-reply$/);
     for (const destination of ["fe80::ff:fe00:c", "ff02::1"]) {
-      const asked = { interface: "eth0", address: "2001:db8::20", mac: ME, source: "fe80::ff:fe00:a", destination };
-      const question = new Uint8Array(100);
-      const bytes = question.subarray(0, writeDetectorProbe(asked, A, question, 0));
+      const probe = { interface: "eth0", address: "2001:db8::20", mac: ME, source: "fe80::ff:fe00:a", destination };
+      const solicitation = new Uint8Array(100);
+      const bytes = solicitation.subarray(0, writeDetectorProbe(probe, A, solicitation, 0));
       const { outcome, reply } = answer(of(A), eth0, bytes);
       expect(outcome).toBe("na-reply-bare");
       expect(decodeNd(reply, 14, reply.length)).toMatchObject({ value: { solicited: true, override: true } });
@@ -186,10 +186,10 @@ describe("observing other hosts' frames", () => {
   });
 
   test("replies to a detector probe from a node without an IPv4 address, and reports it only if broadcast", () => {
-    const asked = { interface: "eth0", address: "192.0.2.20", source: "0.0.0.0", destination: "" };
+    const probe = { interface: "eth0", address: "192.0.2.20", source: "0.0.0.0", destination: "" };
     const outcomes = [ME, ""].map((mac) => {
       const out = new Uint8Array(100);
-      const bytes = out.subarray(0, writeDetectorProbe({ ...asked, mac }, A, out, 0));
+      const bytes = out.subarray(0, writeDetectorProbe({ ...probe, mac }, A, out, 0));
       return [answer(HELD, eth0, bytes).outcome, detectClaim(HELD, bytes, 0, bytes.length)?.kind];
     });
     expect(outcomes).toEqual([
@@ -250,9 +250,9 @@ describe("outgoing announcements and probes", () => {
     expect(written((out) => writeProbe("192.0.2.99", A, out, 0))).toBe(toHex(frame("arp-probe").subarray(0, 42)));
     expect(written((out) => writeProbe("2001:db8::99", A, out, 0))).toBe(toHex(frame("ns-dad")));
     const [toAll4, toAll6] = [frame("arp-probe").subarray(6, 42), frame("ns-dad").subarray(6)];
-    const station = ME.replaceAll(":", "");
-    expect(written((out) => writeProbe("192.0.2.99", A, out, 0, ME))).toBe(`${station}${toHex(toAll4)}`);
-    expect(written((out) => writeProbe("2001:db8::99", A, out, 0, ME))).toBe(`${station}${toHex(toAll6)}`);
+    const ownMac = ME.replaceAll(":", "");
+    expect(written((out) => writeProbe("192.0.2.99", A, out, 0, ME))).toBe(`${ownMac}${toHex(toAll4)}`);
+    expect(written((out) => writeProbe("2001:db8::99", A, out, 0, ME))).toBe(`${ownMac}${toHex(toAll6)}`);
   });
 });
 

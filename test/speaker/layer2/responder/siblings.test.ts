@@ -39,44 +39,49 @@ describe("siblings", () => {
 
 describe("two interfaces on one segment", () => {
   function listening() {
-    const told: FromWorker[] = [];
-    const asked: string[] = [];
+    const posted: FromWorker[] = [];
+    const probedInterfaces: string[] = [];
     const frames: OutgoingFrame[] = [];
     const send: InterfaceSockets["send"] = (out) => {
       frames.push(...out);
-      asked.push(...out.map((frame) => frame.interface));
+      probedInterfaces.push(...out.map((frame) => frame.interface));
       return new Set();
     };
-    return { told, asked, frames, news: new SameSegmentDetector({ send }, (message) => told.push(message)) };
+    return {
+      posted,
+      probedInterfaces,
+      frames,
+      news: new SameSegmentDetector({ send }, (message) => posted.push(message)),
+    };
   }
 
   test("are reported once when each has received the other's frame, and again after a link change", () => {
-    const { told, asked, news } = listening();
+    const { posted, probedInterfaces, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 1_000);
-    expect([told, asked]).toEqual([[], ["eth1"]]);
+    expect([posted, probedInterfaces]).toEqual([[], ["eth1"]]);
     news.onSiblingFrame("eth0", "eth1", 1_001);
     news.onSiblingFrame("eth1", "eth0", 1_002);
-    expect(told).toEqual([{ type: "same-segment", interfaces: ["eth0", "eth1"] }]);
-    expect(asked).toEqual(["eth1"]);
+    expect(posted).toEqual([{ type: "same-segment", interfaces: ["eth0", "eth1"] }]);
+    expect(probedInterfaces).toEqual(["eth1"]);
     news.reset();
     news.onSiblingFrame("eth0", "eth1", 1_003);
-    expect(told).toHaveLength(1);
+    expect(posted).toHaveLength(1);
     news.onSiblingFrame("eth1", "eth0", 1_004);
-    expect(told).toHaveLength(2);
+    expect(posted).toHaveLength(2);
   });
 
   test("are not inferred from a forged frame, which triggers at most one probe a second", () => {
-    const { told, asked, news } = listening();
+    const { posted, probedInterfaces, news } = listening();
     for (let now = 0; now < 3_000; now += 10) news.onSiblingFrame("eth1", "eth0", now);
-    expect(told).toEqual([]);
-    expect(asked).toEqual(["eth1", "eth1", "eth1"]);
+    expect(posted).toEqual([]);
+    expect(probedInterfaces).toEqual(["eth1", "eth1", "eth1"]);
   });
 
   test("are not inferred from two frames far apart in time", () => {
-    const { told, news } = listening();
+    const { posted, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 0);
     news.onSiblingFrame("eth0", "eth1", 1_000);
-    expect(told).toEqual([]);
+    expect(posted).toEqual([]);
   });
 
   test("are checked with a broadcast ARP probe for no address", () => {

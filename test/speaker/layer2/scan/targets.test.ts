@@ -48,7 +48,7 @@ function targetsByNode(
         announcesDespiteExcludeLabel: true,
       },
     };
-    const usual = {
+    const defaults = {
       labels: { rack: name },
       ready: true,
       networkUnavailable: false,
@@ -56,14 +56,14 @@ function targetsByNode(
       excluded: false,
       drained: false,
     };
-    return { name, node: { ...usual, outOfService: false, ...cluster.objects?.[name] }, speaker };
+    return { name, node: { ...defaults, outOfService: false, ...cluster.objects?.[name] }, speaker };
   });
   const segmentOf = (node: string) => cluster.segments?.[node as Name];
   const of = (node: Name) => selectScanTargets(pools, { node, interfaces: interfacesOf(node), segmentOf }, nodes);
   return { a: of("a"), b: of("b"), c: of("c") };
 }
 
-const askers = (pools: readonly NextAddresses[], cluster?: Cluster): readonly Name[] => {
+const scanners = (pools: readonly NextAddresses[], cluster?: Cluster): readonly Name[] => {
   const all = targetsByNode(pools, cluster);
   return NAMES.filter((name) => all[name].length > 0);
 };
@@ -71,7 +71,7 @@ const askers = (pools: readonly NextAddresses[], cluster?: Cluster): readonly Na
 describe("choosing the scanning node", () => {
   test("one node probes all addresses in order, each from its own address in that subnet", () => {
     const all = targetsByNode(LAN);
-    const [only, ...others] = askers(LAN);
+    const [only, ...others] = scanners(LAN);
     expect(others).toEqual([]);
     const host = NAMES.indexOf(only as Name) + 1;
     expect(all[only as Name]).toEqual([
@@ -90,24 +90,24 @@ describe("choosing the scanning node", () => {
 
   test("the node stays the same as addresses are allocated, and pools are spread over the nodes", () => {
     const later = next({ pool: "lan", ranges: ["10.0.0.77-10.0.0.99"] });
-    expect(askers(later)).toEqual(askers(LAN));
+    expect(scanners(later)).toEqual(scanners(LAN));
     const pools = Array.from({ length: 20 }, (_, at) => next({ pool: `p${at}`, ranges: ["10.0.0.20-10.0.0.22"] }));
-    expect(new Set(pools.flatMap((pool) => askers(pool)))).toEqual(new Set(NAMES));
+    expect(new Set(pools.flatMap((pool) => scanners(pool)))).toEqual(new Set(NAMES));
   });
 
   test("one node probes on each segment", () => {
-    expect(askers(LAN, { segments: { a: "a", b: "b", c: "b" } })).toHaveLength(2);
-    expect(askers(LAN, { segments: { a: "a", b: "b", c: "c" } })).toEqual(NAMES);
+    expect(scanners(LAN, { segments: { a: "a", b: "b", c: "b" } })).toHaveLength(2);
+    expect(scanners(LAN, { segments: { a: "a", b: "b", c: "c" } })).toEqual(NAMES);
   });
 
   test("probes only on the pool's nodes, interfaces and subnet, and only with carrier", () => {
     const nodeSelector = { matchLabels: { rack: "b" } };
-    expect(askers(next({ pool: "lan", l2: { nodeSelector }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual(["b"]);
-    expect(askers(next({ pool: "lan", l2: { interfaces: ["eth1"] }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual([]);
-    expect(askers(next({ pool: "far", ranges: ["10.9.0.20-10.9.0.22"] }))).toEqual([]);
+    expect(scanners(next({ pool: "lan", l2: { nodeSelector }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual(["b"]);
+    expect(scanners(next({ pool: "lan", l2: { interfaces: ["eth1"] }, ranges: ["10.0.0.20-10.0.0.22"] }))).toEqual([]);
+    expect(scanners(next({ pool: "far", ranges: ["10.9.0.20-10.9.0.22"] }))).toEqual([]);
     const cut = { a: [eth0(1, { carrier: false })], b: [eth0(2, { carrier: false })] };
-    expect(askers(LAN, { interfaces: cut })).toEqual(["c"]);
-    expect(askers(LAN, { objects: { a: { outOfService: true }, b: { outOfService: true } } })).toEqual(["c"]);
+    expect(scanners(LAN, { interfaces: cut })).toEqual(["c"]);
+    expect(scanners(LAN, { objects: { a: { outOfService: true }, b: { outOfService: true } } })).toEqual(["c"]);
   });
 
   test("the probe has no source address if the node has none in that subnet", () => {

@@ -125,7 +125,7 @@ describe("solicited-node groups", () => {
   test("puts at most 200 groups on a socket, and reuses freed slots", () => {
     const joined = new Map<number, number>();
     const apply = (wanted: ReadonlySet<number>) => {
-      for (let turns = 0; turns < 100; turns++) {
+      for (let iterations = 0; iterations < 100; iterations++) {
         const plan = planGroups(joined, wanted, 64);
         expect(plan.leave.length + plan.join.length).toBeLessThanOrEqual(64);
         for (const { key } of plan.leave) joined.delete(key);
@@ -193,20 +193,20 @@ test("reports a host again after another host announced, since the last announce
 
 describe("the rate limit on reports of received frames", () => {
   test("allows ten a second per address, and a thousand in total", () => {
-    const limit = new ReportLimiter(OWN_ADDRESS_REPORT_LIMITS);
-    const tell = (key: string, now: number) => limit.tryAcquire(key, "announcement", false, now);
-    expect(tell(A, 0)).toBe(true);
-    expect(Array.from({ length: 15 }, () => tell(A, 1)).filter(Boolean)).toHaveLength(9);
-    expect(tell(B, 1)).toBe(true);
-    const flood = Array.from({ length: 5000 }, (_, i) => tell(`10.1.${i >> 8}.${i & 255}`, 2)).filter(Boolean);
+    const limiter = new ReportLimiter(OWN_ADDRESS_REPORT_LIMITS);
+    const report = (key: string, now: number) => limiter.tryAcquire(key, "announcement", false, now);
+    expect(report(A, 0)).toBe(true);
+    expect(Array.from({ length: 15 }, () => report(A, 1)).filter(Boolean)).toHaveLength(9);
+    expect(report(B, 1)).toBe(true);
+    const flood = Array.from({ length: 5000 }, (_, i) => report(`10.1.${i >> 8}.${i & 255}`, 2)).filter(Boolean);
     expect(flood).toHaveLength(1000 - 10 - 1);
-    expect(tell(A, 999)).toBe(false);
+    expect(report(A, 999)).toBe(false);
     // Frames from peers are still reported, because they affect this node's addresses.
-    const peer = (kind: "announcement" | "probe", key: string) => limit.tryAcquire(key, kind, true, 999);
+    const peer = (kind: "announcement" | "probe", key: string) => limiter.tryAcquire(key, kind, true, 999);
     expect([peer("announcement", A), peer("announcement", "10.9.9.9")]).toEqual([true, true]);
     // Simultaneous probes from candidates do not hide the new holder's announcement.
     expect(Array.from({ length: 15 }, () => peer("probe", B)).filter(Boolean)).toHaveLength(10);
     expect(peer("announcement", B)).toBe(true);
-    expect(tell(A, 1000)).toBe(true);
+    expect(report(A, 1000)).toBe(true);
   });
 });

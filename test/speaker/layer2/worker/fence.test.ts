@@ -12,8 +12,8 @@ import {
 } from "../../../../speaker/layer2/worker/fence.ts";
 
 type Timed = readonly [number, FenceInput];
-const TURN: FenceInput = { type: "iteration" };
-const SIGN: FenceInput = { type: "main-alive" };
+const ITERATION: FenceInput = { type: "iteration" };
+const MAIN_ALIVE: FenceInput = { type: "main-alive" };
 const drained = (dropped = 0, announced: readonly { address: string; mac: string }[] = []): FenceInput => ({
   type: "drained",
   dropped,
@@ -36,7 +36,7 @@ function play(inputs: readonly Timed[]): { state: FenceState; effects: readonly 
 function healthy(from: number, to: number, signs = true): Timed[] {
   const inputs: Timed[] = [];
   for (let now = from; now <= to; now += 50)
-    inputs.push(...(signs && now % 1000 === 0 ? [[now, SIGN] as const] : []), [now, TURN]);
+    inputs.push(...(signs && now % 1000 === 0 ? [[now, MAIN_ALIVE] as const] : []), [now, ITERATION]);
   return inputs;
 }
 const DRAIN = { type: "drain" };
@@ -44,12 +44,12 @@ const fenced = (fence: number, reason: string, gapMs: number) => ({ type: "fence
 
 const CASES: readonly (readonly [string, readonly Timed[], readonly object[], boolean])[] = [
   ["a healthy minute", healthy(0, 60_000), [], true],
-  ["a gap of 150 ms", [[150, TURN]], [], true],
-  ["a gap of 151 ms, until the queue is read", [[151, TURN]], [DRAIN], false],
+  ["a gap of 150 ms", [[150, ITERATION]], [], true],
+  ["a gap of 151 ms, until the queue is read", [[151, ITERATION]], [DRAIN], false],
   [
     "a gap of 151 ms, after the queue is read",
     [
-      [151, TURN],
+      [151, ITERATION],
       [152, drained()],
     ],
     [DRAIN],
@@ -58,7 +58,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap in which a peer announced",
     [
-      [1000, TURN],
+      [1000, ITERATION],
       [1001, drained(0, LOST)],
     ],
     [DRAIN, { type: "lost", addresses: LOST }],
@@ -67,7 +67,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap of 5 s",
     [
-      [5000, TURN],
+      [5000, ITERATION],
       [5001, drained()],
     ],
     [DRAIN],
@@ -76,7 +76,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap above 5 s",
     [
-      [5001, TURN],
+      [5001, ITERATION],
       [5002, drained()],
     ],
     [DRAIN, fenced(1, "loop-gap", 5001)],
@@ -85,7 +85,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap with dropped frames",
     [
-      [200, TURN],
+      [200, ITERATION],
       [201, drained(1)],
     ],
     [DRAIN, fenced(1, "drops", 200)],
@@ -94,7 +94,7 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap with both a peer's announcement and dropped frames",
     [
-      [200, TURN],
+      [200, ITERATION],
       [201, drained(9, LOST)],
     ],
     [DRAIN, { type: "lost", addresses: LOST }, fenced(1, "drops", 200)],
@@ -104,38 +104,38 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   ["a main thread unresponsive for longer", healthy(0, 9000, false), [fenced(1, "main-silent", 3050)], false],
   [
     "the main thread's return does not lift the fence",
-    [...healthy(0, 4000, false), [4010, SIGN], ...healthy(4050, 5000)],
+    [...healthy(0, 4000, false), [4010, MAIN_ALIVE], ...healthy(4050, 5000)],
     [fenced(1, "main-silent", 3050)],
     false,
   ],
   [
     "its resume",
-    [...healthy(0, 4000, false), [4010, SIGN], [4020, { type: "resume", fence: 1 }]],
+    [...healthy(0, 4000, false), [4010, MAIN_ALIVE], [4020, { type: "resume", fence: 1 }]],
     [fenced(1, "main-silent", 3050)],
     true,
   ],
   [
     "both threads frozen for 4 s: only time in which the worker ran counts against the main thread",
     [
-      [4000, TURN],
+      [4000, ITERATION],
       [4001, drained()],
-      [4050, TURN],
+      [4050, ITERATION],
     ],
     [DRAIN],
     true,
   ],
   [
     "frozen for 4 s, and then no signal from the main thread",
-    [[4000, TURN], [4001, drained()], ...healthy(4050, 7050, false)],
+    [[4000, ITERATION], [4001, drained()], ...healthy(4050, 7050, false)],
     [DRAIN, fenced(1, "main-silent", 3050)],
     false,
   ],
   [
     "a resume that was decided before a second fence",
     [
-      [6000, TURN],
+      [6000, ITERATION],
       [6001, drained()],
-      [12_100, TURN],
+      [12_100, ITERATION],
       [12_101, drained()],
       [12_110, { type: "resume", fence: 1 }],
     ],
@@ -144,7 +144,12 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   ],
   [
     "a resume after the main thread was unresponsive a second time",
-    [...healthy(0, 4000, false), [4010, SIGN], ...healthy(4050, 7100, false), [7110, { type: "resume", fence: 1 }]],
+    [
+      ...healthy(0, 4000, false),
+      [4010, MAIN_ALIVE],
+      ...healthy(4050, 7100, false),
+      [7110, { type: "resume", fence: 1 }],
+    ],
     [fenced(1, "main-silent", 3050), fenced(2, "main-silent", 3040)],
     false,
   ],
@@ -158,7 +163,7 @@ test.each(CASES)("%s", (_what, inputs, effects, answering) => {
 });
 
 describe("a batch in flight", () => {
-  const { state } = play([[100, TURN]]);
+  const { state } = play([[100, ITERATION]]);
   test.each([
     [101, true],
     [250, true],
@@ -172,11 +177,11 @@ describe("an ordinary loop iteration", () => {
   const states: readonly (readonly [string, FenceState])[] = [
     ["at the start", createFence(0)],
     ["fenced by an unresponsive main thread", play(healthy(0, 4000, false)).state],
-    ["fenced by a main thread that has since signalled", play([...healthy(0, 4000, false), [4000, SIGN]]).state],
+    ["fenced by a main thread that has since signalled", play([...healthy(0, 4000, false), [4000, MAIN_ALIVE]]).state],
     [
       "fenced by drops",
       play([
-        [1000, TURN],
+        [1000, ITERATION],
         [1001, drained(1)],
       ]).state,
     ],
@@ -190,7 +195,7 @@ describe("an ordinary loop iteration", () => {
       const now = state.loopAt + gap;
       for (const loopAt of [state.loopAt, Math.max(state.loopAt, now - 150), Math.max(state.loopAt, now - 151)]) {
         const before = { ...state, loopAt };
-        const step = stepFence(before, TURN, now);
+        const step = stepFence(before, ITERATION, now);
         const same = { state: { ...before, loopAt: now }, effects: [] };
         const isPlain = isUneventfulIteration(state, loopAt, now);
         plain += Number(isPlain);

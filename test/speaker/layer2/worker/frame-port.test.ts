@@ -1,24 +1,24 @@
 import { expect, test } from "@jest/globals";
 import { MAX_MISSED_TICKS, WorkerWatchdog } from "../../../../speaker/layer2/worker/frame-port.ts";
 
-const turns = (watch: WorkerWatchdog, count: number): readonly boolean[] =>
-  Array.from({ length: count }, () => watch.tick());
+const ticks = (watchdog: WorkerWatchdog, count: number): readonly boolean[] =>
+  Array.from({ length: count }, () => watchdog.tick());
 const NONE = (count: number): readonly boolean[] => Array.from({ length: count }, () => false);
 
 test("reports an unresponsive worker once, after a fixed number of checks without a message", () => {
-  const watch = new WorkerWatchdog();
-  watch.onWorkerMessage();
-  expect(turns(watch, MAX_MISSED_TICKS + 5)).toEqual([...NONE(MAX_MISSED_TICKS - 1), true, ...NONE(5)]);
+  const watchdog = new WorkerWatchdog();
+  watchdog.onWorkerMessage();
+  expect(ticks(watchdog, MAX_MISSED_TICKS + 5)).toEqual([...NONE(MAX_MISSED_TICKS - 1), true, ...NONE(5)]);
 });
 
 test("any message resets the count", () => {
-  const watch = new WorkerWatchdog();
+  const watchdog = new WorkerWatchdog();
   for (let round = 0; round < 5; round++) {
-    watch.onWorkerMessage();
-    expect(turns(watch, MAX_MISSED_TICKS - 1)).toEqual(NONE(MAX_MISSED_TICKS - 1));
+    watchdog.onWorkerMessage();
+    expect(ticks(watchdog, MAX_MISSED_TICKS - 1)).toEqual(NONE(MAX_MISSED_TICKS - 1));
   }
 });
 
 test("waits indefinitely for a worker that has not started yet", () => {
-  expect(turns(new WorkerWatchdog(), 100)).toEqual(NONE(100));
+  expect(ticks(new WorkerWatchdog(), 100)).toEqual(NONE(100));
 });
