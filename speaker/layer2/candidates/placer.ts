@@ -211,7 +211,7 @@ function ownEligibility(addressInfo: AddressInfo, cluster: ClusterSnapshot, inte
  * of one IP family with the same number are in exactly the same subnets. A lookup is a binary search, because every
  * node may have a subnet of its own for its pods.
  */
-export function subnetClassifier(interfaces: readonly NodeInterface[]): (ip: Ip) => number {
+function subnetClassifier(interfaces: readonly NodeInterface[]): (ip: Ip) => number {
   const distinct = { 4: new Set<bigint>(), 6: new Set<bigint>() };
   for (const { networks } of interfaces)
     for (const { family, first, last } of networks) distinct[family].add(first).add(last + 1n);

@@ -30,7 +30,7 @@ import { ASSUME_OFF_AFTER_MS } from "./witnesses.ts";
  * rounds takes longer to notice isolation, because the pause between rounds grows with the number of targets. It
  * notices within 6.2 s with up to about 30 targets, within 17 s with 100 and within 24 s with 300.
  */
-export const ISOLATED_AFTER_MS = 3_000;
+const ISOLATED_AFTER_MS = 3_000;
 /**
  * Lost probes needed to conclude isolation. At most two count per target, since a single target may itself be broken.
  */

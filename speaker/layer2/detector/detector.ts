@@ -67,7 +67,7 @@ export interface DetectorState {
   readonly dueMs: number;
 }
 
-export interface DetectorStep {
+interface DetectorStep {
   readonly state: DetectorState;
   /** To be executed in order. */
   readonly effects: readonly DetectorEffect[];

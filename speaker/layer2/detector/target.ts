@@ -11,7 +11,7 @@ export const STEADY_INTERVAL_MS = 100;
 export const BURST_INTERVAL_MS = 10;
 /** A probe is lost if no reply arrives within this time. Slow round trips in the last minute raise the timeout. */
 export const REPLY_TIMEOUT_MIN_MS = 50;
-export const REPLY_TIMEOUT_MAX_MS = 1_000;
+const REPLY_TIMEOUT_MAX_MS = 1_000;
 /**
  * Consecutive lost probes that lead to a verdict. Fewer would move addresses on a lossy link. In simulation, with 20 %
  * loss in each direction, one watcher reaches a false verdict on one target every 8 to 15 days. With the intervals
@@ -44,7 +44,7 @@ const RTT_BUCKET_MS = 30_000;
 /** Enough for 16 losses, as many late replies, and the witness and node probes. */
 const MAX_PENDING_PROBES = 64;
 
-export interface PendingProbe {
+interface PendingProbe {
   readonly address: string;
   readonly kind: ProbeKind;
   readonly sentMs: number;
@@ -98,7 +98,7 @@ export interface ActiveVerdict {
  * The last verdict reported to the main thread, which acts on it until `untilMs`. It is remembered separately because
  * the detector may drop its own verdict earlier, and a reply from the target must still retract the reported one.
  */
-export interface ReportedVerdict {
+interface ReportedVerdict {
   readonly kind: VerdictKind;
   readonly addresses: readonly string[];
   readonly untilMs: number;
@@ -162,7 +162,7 @@ export function isFromTarget({ mac, plan }: Target, sender: string): boolean {
   return mac === sender || plan.bondMacs?.includes(sender) === true;
 }
 
-export function replyTimeoutMs(target: Target): number {
+function replyTimeoutMs(target: Target): number {
   const worst = Math.max(target.rtt.worstMs, target.rtt.previousWorstMs);
   return Math.min(REPLY_TIMEOUT_MAX_MS, Math.max(REPLY_TIMEOUT_MIN_MS, 3 * worst));
 }

@@ -48,7 +48,7 @@ type HolderFields = Pick<Holder, "node" | "instance" | "interface" | "mac" | "fr
  * unavailable, a write is in flight, or the retry delay has not passed. In the last case, the election runs again when
  * the delay ends.
  */
-export function writeRecord(
+function writeRecord(
   context: ElectionContext,
   action: "claim" | "hand-over" | "release",
   holder: HolderFields,

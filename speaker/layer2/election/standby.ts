@@ -137,11 +137,7 @@ function giveUpPreviousInstanceRecord(context: ElectionContext): void {
   else if (!context.view.handingOverAll) releaseAddress(context, "holder-not-candidate");
 }
 
-export function takeOverFromFailedHolder(
-  context: ElectionContext,
-  iface: LocalInterface,
-  failure: DetectedFailure,
-): void {
+function takeOverFromFailedHolder(context: ElectionContext, iface: LocalInterface, failure: DetectedFailure): void {
   const { state } = context;
   if (state.task.kind === "write") return;
   if (state.task.kind === "probe" && failure.probeFirst) return;

@@ -61,7 +61,7 @@ export interface PreferredCandidate {
 }
 
 /** The operation in progress. There is at most one. */
-export type Task =
+type Task =
   | { readonly kind: "none" }
   /** Waiting for higher-ranked candidates, one second per rank. */
   | { readonly kind: "wait"; readonly reason: ProbeReason; readonly sinceMs: number }
@@ -108,7 +108,7 @@ export type ReadReason =
   | "after-withdrawal";
 
 /** A consistent GET (without resourceVersion) that must complete before further decisions. */
-export interface PendingRead {
+interface PendingRead {
   readonly reason: ReadReason;
   readonly sinceMs: number;
   /** The ID of the request in flight; 0 if there is none. */

@@ -20,12 +20,12 @@ import type { AnnounceFailure, MoveReason } from "../reasons.ts";
 import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import { eventsDropped } from "./metrics.ts";
 
-export interface SerialStamp extends EventStamp {
+interface SerialStamp extends EventStamp {
   /** A suffix that makes the events' names unique. */
   readonly serial: string;
 }
 
-export interface MoveEvent {
+interface MoveEvent {
   readonly vip: VirtualIP;
   readonly node: string;
   readonly interface: string;
@@ -39,7 +39,7 @@ export interface MoveEvent {
  */
 export const initialEventBudget = createTokenBucket(1, 50, 0);
 
-export interface EventWriterOptions {
+interface EventWriterOptions {
   readonly api: KubeApi;
   readonly clock: Clock;
   readonly log: Logger;

@@ -21,7 +21,7 @@ type ConditionEffect = Extract<Effect, { type: "condition" }>;
 const READ_TIMEOUT_MS = 2_000;
 const WRITE_TIMEOUT_MS = 3_000;
 
-export interface RecordResponse<T> {
+interface RecordResponse<T> {
   readonly result: T;
   readonly error: BerthError | undefined;
 }
@@ -107,6 +107,6 @@ export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowT
   await api.patch(path, "apply", body, { query: { fieldManager: conditionManager(desired.type), force: "true" } });
 }
 
-export function conditionManager(type: string): string {
+function conditionManager(type: string): string {
   return `berth-speaker-${type.toLowerCase()}`;
 }

@@ -9,11 +9,11 @@ import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts
 import { stepSpeaker } from "../node/step.ts";
 
 /** One executor per effect type. The result of an effect comes back later as an input. */
-export type Executors = {
+type Executors = {
   readonly [K in SpeakerEffect["type"]]: (effect: Extract<SpeakerEffect, { type: K }>, state: SpeakerState) => void;
 };
 
-export interface RunnerOptions {
+interface RunnerOptions {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;

@@ -6,14 +6,14 @@ export const GROUPS_PER_SOCKET = 200;
 export const MEMBERSHIP_BYTES = 16;
 const PACKET_MR_MULTICAST = 0;
 
-export interface GroupChange {
+interface GroupChange {
   /** The interface and group, as encoded by `groupKey`. */
   readonly key: number;
   /** Which of the caller's sockets has the membership, numbered from 0. Not a file descriptor. */
   readonly socket: number;
 }
 
-export interface GroupPlan {
+interface GroupPlan {
   readonly leave: readonly GroupChange[];
   readonly join: readonly GroupChange[];
   /** More changes remain because the limit was reached. */

@@ -38,7 +38,7 @@ const LEAVE_BATCH_MS = 100;
 /** The limit on pending group-specific queries. Beyond it, all groups are reported together. */
 export const MAX_SPECIFIC_QUERIES = 256;
 
-export interface ListenerLink {
+interface ListenerLink {
   /** The link has carrier. */
   readonly up: boolean;
   /** The interface's link-local address, or "::" while it has none. */
@@ -93,7 +93,7 @@ export interface ListenerEffect {
   readonly records: readonly MldRecord[];
 }
 
-export interface ListenerStep {
+interface ListenerStep {
   readonly state: ListenerState;
   readonly effects: readonly ListenerEffect[];
   readonly wakeAt: number;

@@ -209,7 +209,7 @@ function hasSameWatchInputs(before: AddressState | undefined, after: AddressStat
 }
 
 /** Collects the effects of all addresses while one batch of inputs is processed. */
-export interface EffectSink {
+interface EffectSink {
   readonly effects: SpeakerEffect[];
   readonly probeRegistry: ProbeRegistry;
   /**
@@ -222,7 +222,7 @@ export interface EffectSink {
 }
 
 /** Converts an election's effect into the speaker's: picks the interfaces to announce on, and assigns IDs to probes. */
-export function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
+function routeEffect(effect: Effect, current: AddressState, placement: Placement, sink: EffectSink): void {
   const { effects, probeRegistry } = sink;
   switch (effect.type) {
     case "announce":
@@ -251,7 +251,7 @@ export function routeEffect(effect: Effect, current: AddressState, placement: Pl
   }
 }
 
-export interface ProbeRegistry {
+interface ProbeRegistry {
   lastId: number;
   /** The pending probes, keyed by node-wide ID. `name` is the VirtualIP, and `id` is its election's own probe ID. */
   readonly probes: Map<number, { readonly name: string; readonly id: number }>;

@@ -73,7 +73,7 @@ export interface AnnouncementFrame {
   readonly form: AnnouncementForm;
 }
 
-export interface AnnouncerStep {
+interface AnnouncerStep {
   readonly state: AnnouncerState;
   /** Frames to send now, in this order. */
   readonly effects: readonly AnnouncementFrame[];

@@ -16,14 +16,14 @@ import {
 } from "../../../lib/rate/token-bucket.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 
-export const BROADCAST_PROBES = 3;
+const BROADCAST_PROBES = 3;
 /**
  * A unicast probe checks that the holder is still there. It gets more frames, so that a few lost ones do not make that
  * node look dead.
  */
-export const UNICAST_PROBES = 6;
-export const PROBE_INTERVAL_MS = 100;
-export const PROBE_FRAMES_PER_SECOND = 500;
+const UNICAST_PROBES = 6;
+const PROBE_INTERVAL_MS = 100;
+const PROBE_FRAMES_PER_SECOND = 500;
 /** The capacity of each interface's token bucket: how many frames may be sent at once. */
 const BURST_FRAMES = 10;
 /**
@@ -103,7 +103,7 @@ export type ProberEffect =
       readonly sent: boolean;
     };
 
-export interface ProberStep {
+interface ProberStep {
   readonly state: ProberState;
   readonly effects: readonly ProberEffect[];
   readonly wakeAt: number | undefined;

@@ -49,7 +49,7 @@ const PACKET_OUTGOING = 4;
 const ACCEPT_BYTES = 0x4_0000;
 
 /** One line of a program. A jump without a label falls through to the next line. */
-export type BpfLine =
+type BpfLine =
   | { readonly op: "load"; readonly bytes: 1 | 2 | 4; readonly offset: number }
   | { readonly op: "equal" | "greater"; readonly value: number; readonly yes?: string; readonly no?: string }
   | { readonly op: "return"; readonly bytes: number }

@@ -101,7 +101,7 @@ export interface MldQuery {
  * The record type (RFC 3810 section 5.2.12). "listening" responds to a query, and the other two report a change. NDP
  * needs no source filters.
  */
-export type RecordKind = "listening" | "joined" | "left";
+type RecordKind = "listening" | "joined" | "left";
 const RECORD_TYPES: Readonly<Record<RecordKind, number>> = { listening: 2, joined: 4, left: 3 };
 
 export interface MldRecord {

@@ -29,7 +29,7 @@ export const ALL_NODES = "ff02::1";
 export const NA_BARE_FRAME_BYTES = ETHERNET_HEADER_BYTES + IPV6_HEADER_BYTES + ND_MESSAGE_BYTES;
 export const NA_FRAME_BYTES = NA_BARE_FRAME_BYTES + LINK_LAYER_OPTION_BYTES;
 
-export interface NeighborSolicitation {
+interface NeighborSolicitation {
   readonly type: "solicitation";
   readonly source: string;
   readonly destination: string;
@@ -38,7 +38,7 @@ export interface NeighborSolicitation {
   readonly linkLayer?: string;
 }
 
-export interface NeighborAdvertisement {
+interface NeighborAdvertisement {
   readonly type: "advertisement";
   readonly source: string;
   readonly destination: string;

@@ -24,7 +24,7 @@ const TARGET_OFFSET = 8;
 const DESTINATION_OFFSET = 24;
 const REDIRECT_BYTES = 40;
 
-export interface Redirect {
+interface Redirect {
   /** The offset of the target address. The redirect tells the client to send to that address directly (on-link). */
   readonly targetOffset: number;
   /** The MAC and IPv6 address of the client that the redirect was sent to. */

@@ -7,7 +7,7 @@ import type { PeersState } from "../../lease/peer-leases.ts";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-export interface InterfaceConnectivity {
+interface InterfaceConnectivity {
   /** Whether any host replies on the interface; undefined until that is known. */
   readonly connected: boolean | undefined;
   /** When probing began on the interface. */

@@ -30,7 +30,7 @@ const CONFIRM_MS = 10_000;
  */
 const RECONNECT_MS = 60_000;
 
-export interface KubeletCheck {
+interface KubeletCheck {
   readonly requestedMs: number;
   readonly lastRead?: { readonly renewTime: string; readonly atMs: number };
   /** The latest unbroken series of renewals: when the first was seen, and a time before the last was made. */

@@ -39,7 +39,7 @@ export interface AddressIndex {
   readonly peers: MacSet;
 }
 
-export interface IndexInput {
+interface IndexInput {
   /** The addresses that this node announces, each with its interface. */
   readonly entries: readonly TableEntry[];
   /** Addresses for which other hosts' announcements are to be reported. */

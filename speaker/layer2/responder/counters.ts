@@ -7,7 +7,7 @@
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";
 
-export type CounterName =
+type CounterName =
   /** What became of a received frame: the kind of reply sent, or the reason for dropping it. */
   | FrameOutcome
   | "announcements-sent"

@@ -33,7 +33,7 @@ export interface ScanTarget {
  * This node's name and interfaces. `segmentOf` returns the name of the L2 segment that the given interface of any node
  * is on, or undefined if that is unknown.
  */
-export interface ScanTopology {
+interface ScanTopology {
   readonly node: string;
   readonly interfaces: readonly NodeInterface[];
   readonly segmentOf: (node: string, name: string) => string | undefined;

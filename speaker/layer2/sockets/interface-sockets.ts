@@ -78,10 +78,10 @@ export interface ReconcileResult {
 }
 
 /** The counters for sent frames that are not replies. */
-export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
+type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
 
 /** Writes one frame at `offset` and returns its end offset. */
-export type WriteFrame = (mac: string, out: Uint8Array, offset: number) => number;
+type WriteFrame = (mac: string, out: Uint8Array, offset: number) => number;
 export interface OutgoingFrame {
   readonly interface: string;
   readonly family: 4 | 6;

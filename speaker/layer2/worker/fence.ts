@@ -14,14 +14,14 @@
 import { assertNever } from "../../../lib/runtime/errors.ts";
 
 /** The loop polls for at most 50 ms, so this is three missed iterations. */
-export const LOOP_GAP_MS = 150;
+const LOOP_GAP_MS = 150;
 /**
  * After a gap longer than this, the worker fences itself even if no peer's announcement is in the receive queue. A peer
  * that takes an address over sends announcements for under five seconds. If the worker missed them during the gap, it
  * would get no other sign of the take-over.
  */
-export const LONG_GAP_MS = 5000;
-export const MAIN_THREAD_TIMEOUT_MS = 3000;
+const LONG_GAP_MS = 5000;
+const MAIN_THREAD_TIMEOUT_MS = 3000;
 
 /** A gap longer than LONG_GAP_MS, an unresponsive main thread, or frames dropped during a shorter gap. */
 export const FENCE_REASONS = ["loop-gap", "main-silent", "drops"] as const;
@@ -66,7 +66,7 @@ export type FenceEffect =
   /** Stop replying for these addresses, which peers announced during the gap, and report them to the main thread. */
   | { readonly type: "lost"; readonly addresses: readonly LostAddress[] };
 
-export interface FenceStep {
+interface FenceStep {
   readonly state: FenceState;
   readonly effects: readonly FenceEffect[];
 }

@@ -18,7 +18,7 @@ const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
  * The worker's entry point is next to this file: the TypeScript source when running from source, otherwise a separate
  * JavaScript bundle.
  */
-export function defaultWorkerUrl(): URL {
+function defaultWorkerUrl(): URL {
   return new URL(import.meta.url.endsWith(".ts") ? "./frame-worker.ts" : "./frame-worker.js", import.meta.url);
 }
 

@@ -4,7 +4,7 @@ import type { ClaimKind } from "../responder/responder.ts";
  * How many of other hosts' ARP and NDP frames the worker reports to the main thread per second, so that a flood of
  * frames cannot become a flood of messages.
  */
-export interface ReportLimits {
+interface ReportLimits {
   readonly perAddress: number;
   readonly total: number;
 }

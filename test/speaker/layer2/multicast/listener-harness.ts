@@ -10,7 +10,7 @@ import type { MldQuery } from "../../../../speaker/layer2/packet/mld.ts";
 
 export const SOURCE = "fe80::1";
 export const UP: ListenerInput = { type: "link", up: true, source: SOURCE, rejoins: 0 };
-export const QUERY: MldQuery = {
+const QUERY: MldQuery = {
   version: 2,
   maxResponseMs: 10_000,
   group: "all",

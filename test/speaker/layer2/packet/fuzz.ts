@@ -99,7 +99,7 @@ export interface EmbeddedInput {
 }
 
 /** Embeds the input in a larger buffer filled with `around`, which an out-of-bounds read would see. */
-export function embedInput(input: Uint8Array, around: number): EmbeddedInput {
+function embedInput(input: Uint8Array, around: number): EmbeddedInput {
   const bytes = new Uint8Array(input.length + 256).fill(around);
   bytes.set(input, 128);
   return { bytes, at: 128, end: 128 + input.length };

@@ -18,7 +18,7 @@ export function finishMld(bytes: Uint8Array): Uint8Array {
 }
 
 /** An offset and the bytes to write there. */
-export type Change = readonly [at: number, ...bytes: number[]];
+type Change = readonly [at: number, ...bytes: number[]];
 
 /** A recorded frame with bytes changed and appended, and its checksum corrected. */
 export function changedMld(name: string, changes: readonly Change[], more: readonly number[] = []): Uint8Array {
