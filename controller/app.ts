@@ -2,10 +2,10 @@
  * Assembles the controller from its caches, work queue and leader election. Only the leader acts, except for
  * marking a dead node's pods. A standby keeps its caches warm.
  */
+
 import type { KubeApi } from "../lib/kube/api.ts";
 import { createLoop, type Loop } from "../lib/kube/reconcile-loop.ts";
 import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
-import { nodeOfLeaseKey } from "../lib/model/speaker-lease.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 import { assertNever } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
@@ -17,8 +17,9 @@ import { MarkPodsSetting } from "./dead-nodes/setting.ts";
 import { createWarningSender } from "./events/sender.ts";
 import { Layer2Reconciler } from "./layer2-group/reconciler.ts";
 import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "./leader/leader-loop.ts";
+import type { WatchEvent } from "./watches.ts";
 import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
-import type { Page, PageSource } from "./web-ui/server.ts";
+import type { WebUi, WebUiSource } from "./web-ui/server.ts";
 
 export interface AppOptions {
   readonly api: KubeApi;
@@ -32,14 +33,14 @@ export interface AppOptions {
   readonly podName: string;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** Whether Berth's node agents probe free pool addresses to find other hosts that use them. */
+  /** Whether the speakers probe free pool addresses to find other hosts that use them. */
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
   /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
   readonly scheduler?: Scheduler;
-  /** Starts the web UI (the "page"), which shows data from `source`. Absent unless the web UI is enabled. */
-  readonly startPage?: ((source: PageSource) => Page) | undefined;
+  /** Absent unless the web UI is enabled. */
+  readonly startWebUi?: ((source: WebUiSource) => WebUi) | undefined;
 }
 
 /** How often the controller's periodic housekeeping runs. */
@@ -53,7 +54,7 @@ export class App {
   readonly #controller: Controller;
   readonly #layer2: Layer2Reconciler;
   readonly #markPods: MarkPodsSetting;
-  readonly #page: Page | undefined;
+  readonly #webUi: WebUi | undefined;
   /** This process is the elected leader. Work starts once the caches have synced too. */
   #elected = false;
   #working = false;
@@ -61,8 +62,12 @@ export class App {
   constructor(options: AppOptions) {
     this.#options = options;
     const { api, clock, random, log } = options;
-    const isPageEnabled = options.startPage !== undefined;
-    this.#watches = createWatches(api, options.namespace, this.#handlers(), { clock, random, log }, isPageEnabled);
+    const handlers: WatchHandlers = {
+      onWatchEvent: (event) => this.#onWatchEvent(event),
+      onSynced: () => this.#onSynced(),
+    };
+    const hasWebUi = options.startWebUi !== undefined;
+    this.#watches = createWatches(api, options.namespace, handlers, { clock, random, log }, hasWebUi);
     this.#loop = createLoop({
       name: "controller",
       concurrency: options.concurrency,
@@ -83,31 +88,14 @@ export class App {
       log,
     });
     const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
-    this.#controller = new Controller({
-      api,
-      ...this.#watches,
-      enqueue: (key) => this.#loop.add(key),
-      clock,
-      isLeader: () => this.#leader.isLeading(),
-      warn,
-      log,
-      classLess: options.classLess,
-      namespace: options.namespace,
-    });
-    const isActive = () => this.#working && this.#leader.isLeading();
-    const shared = { ...options, ...this.#watches, renewals: this.#controller.renewals };
+    const shared = { ...options, ...this.#watches, warn };
+    const isLeader = () => this.#leader.isLeading();
+    this.#controller = new Controller({ ...shared, isLeader, enqueue: (key) => this.#loop.add(key) });
+    const isActive = () => this.#working && isLeader();
     this.#layer2 = new Layer2Reconciler({ ...shared, isActive, pools: () => this.#controller.pools });
-    this.#markPods = new MarkPodsSetting({ ...shared, warn, tryConnect });
-    this.#page = options.startPage?.({
-      namespace: options.namespace,
-      api,
-      watches: this.#watches,
-      observedLease: () => this.#leader.observed,
-      renewals: this.#controller.renewals,
-      clock,
-      random,
-      log,
-    });
+    this.#markPods = new MarkPodsSetting({ ...shared, tryConnect });
+    const observedLease = () => this.#leader.observed;
+    this.#webUi = options.startWebUi?.({ ...options, watches: this.#watches, observedLease });
   }
 
   start(): void {
@@ -125,7 +113,7 @@ export class App {
     await this.#leader.stop();
     await this.#markPods.stop();
     this.#watches.stop();
-    this.#page?.close();
+    this.#webUi?.close();
   }
 
   /** Returns why this process is not ready to work as the leader, or undefined if it is ready. */
@@ -140,37 +128,15 @@ export class App {
     return annotations && { ...annotations, [MARK_PODS_ANNOTATION]: this.#markPods.status };
   }
 
-  #handlers(): WatchHandlers {
-    return {
-      onService: (key) => this.#controller.onService(key),
-      /** A "vip" is a VirtualIP, the custom resource for one allocated address. */
-      onVip: (name) => {
-        this.#controller.onVip(name);
-        this.#page?.onVip(name);
-      },
-      onPool: (name) => {
-        this.#controller.onPool(name);
-        this.#layer2.onPool();
-      },
-      onNamespace: (name) => this.#controller.onNamespace(name),
-      onNode: (name) => {
-        this.#options.onLogLevel(name, this.#watches.nodes.get(name)?.logLevel);
-        this.#controller.onNode(name);
-        this.#layer2.onNode(name);
-      },
-      onLease: (key) => {
-        const isRenewal = this.#controller.onLease(key);
-        this.#layer2.onLease(key);
-        this.#markPods.onSpeakerLease(nodeOfLeaseKey(key) ?? "", this.#watches.leases.get(key)?.gonePeers, isRenewal);
-      },
-      onServiceCidr: () => this.#controller.onServiceCidr(),
-      onBgpPeer: (name) => this.#controller.onBgpPeer(name),
-      onSynced: () => {
-        this.#page?.onSynced();
-        this.#markPods.start();
-        this.#startWorkingIfReady();
-      },
-    };
+  #onWatchEvent(event: WatchEvent): void {
+    if (event.resource === "nodes") this.#options.onLogLevel(event.key, this.#watches.nodes.get(event.key)?.logLevel);
+    for (const part of [this.#controller, this.#layer2, this.#markPods, this.#webUi]) part?.onWatchEvent(event);
+  }
+
+  #onSynced(): void {
+    this.#webUi?.onSynced();
+    this.#markPods.start();
+    this.#startWorkingIfReady();
   }
 
   #onLeaderEvent(event: LeaderEvent): void {

@@ -27,7 +27,6 @@ start(flags, log).catch((thrown) => {
 async function start(options: ControllerFlags, log: ProgramLogger): Promise<void> {
   const config = loadKubeConfig(options.kubeconfig);
   const api = createKubeApi({ config, userAgent: "berth-controller" });
-  // `classLess`: whether Berth also manages Services that have no loadBalancerClass.
   const { namespace, podName, classLess, concurrency } = options;
   const identity = instanceId(options.podUid, randomUUID());
   const app = new App({
@@ -39,12 +38,11 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     identity,
     podName,
     classLess,
-    /** Whether Berth's node agents probe free pool addresses to find other hosts that use them. */
     probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
     // The web UI's code is loaded only if it is enabled.
-    startPage: options.ui ? (await import("./web-ui/server.ts")).startPage : undefined,
+    startWebUi: options.ui ? (await import("./web-ui/server.ts")).startWebUi : undefined,
   });
   const health = {
     port: options.healthPort,

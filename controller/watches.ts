@@ -1,4 +1,5 @@
 /** Creates the informers for all resources that the controller watches. */
+
 import type { Informer, InformerOptions, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
@@ -9,25 +10,40 @@ import { type Namespace, parseNamespace } from "../lib/model/namespace.ts";
 import { type Node, type NodeAddressList, parseNode, parseNodeAddresses } from "../lib/model/node.ts";
 import type { Service } from "../lib/model/service.ts";
 import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../lib/model/service.ts";
-import { parseSpeakerLease, SPEAKER_LEASE_SELECTOR, type SpeakerLease } from "../lib/model/speaker-lease.ts";
+import {
+  nodeOfLeaseKey,
+  parseSpeakerLease,
+  SPEAKER_LEASE_SELECTOR,
+  type SpeakerLease,
+} from "../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import { type PeerWithStatus, parsePeerWithStatus } from "./bgp/peer-status.ts";
 import { parseServiceWithRelevantAnnotations } from "./ipam/rules/relevant-annotations.ts";
 import { type LeaseSummary, parseLeaseSummary } from "./leases/summary.ts";
+import { LeaseTracker } from "./leases/tracker.ts";
 
 /** The few fields that the controller needs, plus the full object if the web UI is enabled. */
 export type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | undefined };
 
+/** An object was added, changed or deleted. The cache already has its new state. */
+export interface WatchEvent {
+  readonly resource:
+    | "services"
+    | "virtualips"
+    | "ippools"
+    | "namespaces"
+    | "nodes"
+    | "leases"
+    | "servicecidrs"
+    | "bgppeers";
+  /** The object's name, or `namespace/name`. */
+  readonly key: string;
+  /** For a Lease: whether its speaker has renewed it. */
+  readonly isRenewal?: boolean;
+}
+
 export interface WatchHandlers {
-  onService(key: string): void;
-  /** A VirtualIP, the custom resource for one allocated address, was added, changed or deleted. */
-  onVip(name: string): void;
-  onPool(name: string): void;
-  onNamespace(name: string): void;
-  onNode(name: string): void;
-  onLease(key: string): void;
-  onServiceCidr(): void;
-  onBgpPeer(name: string): void;
+  onWatchEvent(event: WatchEvent): void;
   /** Called once, when all caches have synced. */
   onSynced(): void;
 }
@@ -38,11 +54,10 @@ export interface Watches {
   readonly pools: Informer<IPPool>;
   readonly namespaces: Informer<Namespace>;
   readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
-  /**
-   * The Leases of the speakers, Berth's agents on the nodes. `LeaseSummary` holds the unparsed annotations in which
-   * a speaker describes its node's networks and BGP sessions.
-   */
+  /** The speakers' Leases. */
   readonly leases: Informer<WithFullObject<LeaseSummary, SpeakerLease>>;
+  /** When each of those Leases was last renewed. */
+  readonly renewals: LeaseTracker;
   readonly serviceCidrs: Informer<ServiceCidr>;
   readonly bgpPeers: Informer<PeerWithStatus>;
   /** The resources whose first list has not arrived yet. */
@@ -63,63 +78,55 @@ export function createWatches(
   deps: InformerDeps,
   keepFullObjects = false,
 ): Watches {
-  // Starts at the number of informers created below.
-  let unsyncedCount = 8;
+  /** In the order of creation. */
+  const informers = new Map<WatchEvent["resource"], Informer<unknown>>();
+  const renewals = new LeaseTracker();
+  let syncedCount = 0;
   const onSynced = (): void => {
-    unsyncedCount -= 1;
-    if (unsyncedCount === 0) handlers.onSynced();
+    syncedCount += 1;
+    if (syncedCount === informers.size) handlers.onSynced();
   };
-  function informer<T>(
-    path: string,
+  function watch<T>(
+    apiVersion: string,
+    resource: WatchEvent["resource"],
     parse: (raw: Json) => T | undefined,
-    onChange: (key: string) => void,
-    options: Pick<InformerOptions<T>, "query" | "isOptional"> = {},
+    options: Partial<InformerOptions<T>> = {},
   ): Informer<T> {
-    return createInformer<T>(api, { ...options, path, parse, onChange, onSynced }, deps);
+    const onChange = (key: string) => handlers.onWatchEvent({ resource, key });
+    const defaults = { path: apiPath(apiVersion, resource), parse, onChange, onSynced };
+    const informer = createInformer<T>(api, { ...defaults, ...options }, deps);
+    informers.set(resource, informer);
+    return informer;
   }
-  const services = informer(apiPath("v1", "services"), parseServiceWithRelevantAnnotations, (key) =>
-    handlers.onService(key),
-  );
-  const vips = informer(apiPath(API_VERSION, "virtualips"), parseVirtualIP, (key) => handlers.onVip(key));
-  const pools = informer(apiPath(API_VERSION, "ippools"), parseIPPool, (key) => handlers.onPool(key));
-  const namespaces = informer(apiPath("v1", "namespaces"), parseNamespace, (key) => handlers.onNamespace(key));
+  const onLease = (key: string): void => {
+    const node = nodeOfLeaseKey(key);
+    const isRenewal = node !== undefined && renewals.observe(node, watches.leases.get(key), deps.clock.monotonicMs());
+    handlers.onWatchEvent({ resource: "leases", key, isRenewal });
+  };
   const readNode = keepFullObjects ? withFullObject(parseNodeAddresses, parseNode) : parseNodeAddresses;
-  const nodes = informer(apiPath("v1", "nodes"), readNode, (key) => handlers.onNode(key));
-  const leasePath = apiPath("coordination.k8s.io/v1", "leases", { namespace });
-  const onLease = (key: string) => handlers.onLease(key);
   const readLease = keepFullObjects ? withFullObject(parseLeaseSummary, parseSpeakerLease) : parseLeaseSummary;
-  const leases = informer(leasePath, readLease, onLease, { query: { labelSelector: SPEAKER_LEASE_SELECTOR } });
-  const cidrPath = apiPath(SERVICE_CIDR_API, "servicecidrs");
-  const serviceCidrs = informer(cidrPath, parseServiceCidr, () => handlers.onServiceCidr(), { isOptional: true });
-  // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.
-  const peerPath = apiPath(API_VERSION, "bgppeers");
-  const bgpPeers = informer(peerPath, parsePeerWithStatus, (key) => handlers.onBgpPeer(key), { isOptional: true });
-  const byResource = {
-    services,
-    virtualips: vips,
-    ippools: pools,
-    namespaces,
-    nodes,
-    leases,
-    servicecidrs: serviceCidrs,
-    bgppeers: bgpPeers,
+  const watches: Watches = {
+    services: watch("v1", "services", parseServiceWithRelevantAnnotations),
+    vips: watch(API_VERSION, "virtualips", parseVirtualIP),
+    pools: watch(API_VERSION, "ippools", parseIPPool),
+    namespaces: watch("v1", "namespaces", parseNamespace),
+    nodes: watch("v1", "nodes", readNode),
+    leases: watch("coordination.k8s.io/v1", "leases", readLease, {
+      path: apiPath("coordination.k8s.io/v1", "leases", { namespace }),
+      query: { labelSelector: SPEAKER_LEASE_SELECTOR },
+      onChange: onLease,
+    }),
+    renewals,
+    serviceCidrs: watch(SERVICE_CIDR_API, "servicecidrs", parseServiceCidr, { isOptional: true }),
+    // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.
+    bgpPeers: watch(API_VERSION, "bgppeers", parsePeerWithStatus, { isOptional: true }),
+    missing: () => [...informers].flatMap(([resource, { synced }]) => (synced ? [] : [resource])),
+    start: () => informers.forEach((informer) => void informer.start()),
+    stop: () => informers.forEach((informer) => void informer.stop()),
+    relist: () => informers.forEach((informer) => void informer.relist()),
+    retryNow: () => informers.forEach((informer) => void informer.retryNow()),
   };
-  const all: readonly Pick<Informer<unknown>, "start" | "stop" | "relist" | "retryNow">[] = Object.values(byResource);
-  return {
-    services,
-    vips,
-    pools,
-    namespaces,
-    nodes,
-    leases,
-    serviceCidrs,
-    bgpPeers,
-    missing: () => Object.entries(byResource).flatMap(([resource, watch]) => (watch.synced ? [] : [resource])),
-    start: () => all.forEach((watch) => void watch.start()),
-    stop: () => all.forEach((watch) => void watch.stop()),
-    relist: () => all.forEach((watch) => void watch.relist()),
-    retryNow: () => all.forEach((watch) => void watch.retryNow()),
-  };
+  return watches;
 }
 
 function withFullObject<Summary extends object, Full>(

@@ -88,11 +88,10 @@ export interface PeerContext {
   readonly lastDown: ReadonlySet<string> | undefined;
 }
 
-/** `nowText` is the current time in RFC 3339 format. */
 export function planPeerStatus(
   peer: PeerWithStatus,
   { speakers, turn, failure, lastDown }: PeerContext,
-  nowText: string,
+  wallMs: number,
 ): PeerStatusPlan {
   const wasConnected = new Set(peer.connectedNodes.map(({ name }) => name));
   const wasListed = new Set(peer.status.downSessions.map(({ node }) => node));
@@ -131,7 +130,7 @@ export function planPeerStatus(
   const ready = nullBfd === undefined ? health : { ...health, message: `${health.message}. ${nullBfd}` };
   const isSame =
     JSON.stringify([status, connectedNodes, reset]) === JSON.stringify([peer.status, peer.connectedNodes, peer.reset]);
-  const condition = stampCondition(peer.conditions, ready, { nowText, observedGeneration: peer.meta.generation });
+  const condition = stampCondition(peer.conditions, ready, { wallMs, observedGeneration: peer.meta.generation });
   const patch = {
     ...status,
     connectedNodes,

@@ -1,10 +1,8 @@
 /**
  * Writes the status of BGPPeers and of VirtualIPs that use BGP, from the reports in the speakers' Leases. While there is
  * no such object, it ignores the Leases.
- *
- * Its work queue keys are `bgp:peer:NAME` and `bgp:vip:NAME` for one status, `bgp:scan` to find the objects that changed
- * reports affect, and `bgp:expire` to expire Leases.
  */
+
 import type { Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Cache } from "../../lib/kube/informer.ts";
@@ -16,9 +14,11 @@ import type { JsonObject } from "../../lib/model/decode.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { WriteThrottle } from "../../lib/rate/write-throttle.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
+import type { QueueKey } from "../cluster/queue-key.ts";
 import { patchStatus } from "../cluster/writes.ts";
-import type { Warning } from "../events/limiter.ts";
+import type { Warning } from "../events/warning.ts";
 import { ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
 import { hasUnseenRenewal } from "../leases/read-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
@@ -49,7 +49,7 @@ export interface BgpReconcilerDeps {
   readonly vips: Cache<VirtualIP>;
   /** Empty if the manifest is from before BGP mode. */
   readonly bgpPeers: Cache<PeerWithStatus>;
-  enqueue(key: string): void;
+  enqueue(key: QueueKey): void;
   warn(warning: Warning): void;
 }
 
@@ -59,9 +59,9 @@ export class BgpReconciler {
   readonly #addresses = new Map<string, Ip | undefined>();
   /** The subset of those that should have a route, but whose status names no node. */
   readonly #unannounced = new Set<string>();
-  /** When each status was last written, by `peer:NAME` or `vip:NAME`. Bounded by the number of those objects. */
-  readonly #lastWriteMs = new Map<string, number>();
-  /** `PeerStatusPlan.down`, by `peer:NAME`. */
+  /** By `plural/name`. Bounded by the number of BGPPeers and VirtualIPs. */
+  readonly #throttle = new WriteThrottle(MIN_WRITE_INTERVAL_MS);
+  /** `PeerStatusPlan.down`, by BGPPeer. */
   readonly #lastDown = new Map<string, ReadonlySet<string>>();
   /** `shared` is a fingerprint of what the statuses of all VirtualIPs depend on. */
   #lastScan: { readonly atMs: number; readonly speakers: readonly Speaker[]; readonly shared: string } | undefined;
@@ -82,7 +82,7 @@ export class BgpReconciler {
 
   clear(): void {
     this.#addresses.clear();
-    this.#lastWriteMs.clear();
+    this.#throttle.clear();
     this.#lastDown.clear();
     this.#reports = undefined;
     this.#lastScan = undefined;
@@ -94,8 +94,8 @@ export class BgpReconciler {
   onPeer(name: string): void {
     updateSessionMetrics(name, this.#deps.bgpPeers.get(name));
     this.#startOrStopTracking();
-    this.#deps.enqueue(`bgp:peer:${name}`);
-    this.#deps.enqueue("bgp:scan");
+    this.#deps.enqueue({ type: "bgp-peer", name });
+    this.#deps.enqueue({ type: "bgp-scan" });
   }
 
   onVip(name: string): void {
@@ -106,7 +106,7 @@ export class BgpReconciler {
     else this.#unannounced.delete(name);
     bgpAddressesUnannounced.set({}, this.#unannounced.size);
     this.#startOrStopTracking();
-    this.#deps.enqueue(`bgp:vip:${name}`);
+    this.#deps.enqueue({ type: "bgp-vip", name });
   }
 
   /** `key` is the Lease's `namespace/name`. */
@@ -114,7 +114,7 @@ export class BgpReconciler {
     const node = nodeOfLeaseKey(key);
     if (this.#reports === undefined || node === undefined) return;
     const { leases, enqueue } = this.#deps;
-    if (this.#reports.update(node, leases.get(key), isRenewal)) enqueue("bgp:scan");
+    if (this.#reports.update(node, leases.get(key), isRenewal)) enqueue({ type: "bgp-scan" });
   }
 
   /** Call it when the API server fails to respond, since the speakers probably cannot renew their Leases either. */
@@ -130,43 +130,82 @@ export class BgpReconciler {
     return ip !== undefined && this.#reports.isAnnounced(ip);
   }
 
-  /** `key` lacks the prefix `bgp:`. `nowText` is the current time in RFC 3339 format. */
-  async reconcile(key: string, nowText: string): Promise<Outcome> {
-    const reports = this.#reports;
-    if (reports === undefined) return DONE;
-    if (key === "expire") return this.#expireLeases(reports);
-    if (key === "scan") return this.#scan(reports, nowText);
-    const { bgpPeers, vips, warn } = this.#deps;
-    const name = key.slice(key.indexOf(":") + 1);
-    const peer = key.startsWith("peer:") ? bgpPeers.get(name) : undefined;
-    const vip = key.startsWith("vip:") && this.#addresses.has(name) ? vips.get(name) : undefined;
-    if (vip !== undefined) {
-      const status = planVipStatus(vip, bgpPeers.list(), reports, nowText);
-      return status === undefined ? DONE : this.#writeStatus(key, "virtualips", vip.meta, status);
-    }
-    if (peer === undefined) {
-      this.#lastWriteMs.delete(key);
-      this.#lastDown.delete(key);
+  async reconcileVip(name: string): Promise<Outcome> {
+    if (this.#reports === undefined) return DONE;
+    const { vips, bgpPeers, clock } = this.#deps;
+    const vip = this.#addresses.has(name) ? vips.get(name) : undefined;
+    if (vip === undefined) {
+      this.#throttle.forget(`virtualips/${name}`);
       return DONE;
     }
-    const speakers = reports.speakers();
+    const status = planVipStatus(vip, bgpPeers.list(), this.#reports, clock.wallMs());
+    return status === undefined ? DONE : this.#writeStatus("virtualips", vip.meta, status);
+  }
+
+  async reconcilePeer(name: string): Promise<Outcome> {
+    if (this.#reports === undefined) return DONE;
+    const { bgpPeers, clock, warn } = this.#deps;
+    const peer = bgpPeers.get(name);
+    if (peer === undefined) {
+      this.#throttle.forget(`bgppeers/${name}`);
+      this.#lastDown.delete(name);
+      return DONE;
+    }
+    const speakers = this.#reports.speakers();
+    // These two cover all BGPPeers. Computing them costs less than the plan, so they are not cached between peers.
     const failure = findResetFailure(bgpPeers.list(), speakers);
     this.#turn = nextResetTurn(this.#turn, speakers, failure);
-    const plan = planPeerStatus(
-      peer,
-      { speakers, turn: this.#turn, failure, lastDown: this.#lastDown.get(key) },
-      nowText,
-    );
+    const context = { speakers, turn: this.#turn, failure, lastDown: this.#lastDown.get(name) };
+    const plan = planPeerStatus(peer, context, clock.wallMs());
     const { meta } = peer;
     if (plan.status !== undefined) {
       const intervalMs = (JSON.stringify(plan.status).length * speakers.length) / PEER_STATUS_BYTES_PER_MS;
-      const outcome = await this.#writeStatus(key, "bgppeers", meta, plan.status, intervalMs);
+      const outcome = await this.#writeStatus("bgppeers", meta, plan.status, intervalMs);
       if (outcome.type !== "done") return outcome;
     }
-    this.#lastDown.set(key, plan.down);
+    this.#lastDown.set(name, plan.down);
     for (const warning of plan.warnings)
       warn({ kind: "BGPPeer", apiVersion: API_VERSION, meta, action: "Announce", ...warning });
     return DONE;
+  }
+
+  /** Enqueues the objects whose status the changed reports affect. */
+  scan(): Outcome {
+    const reports = this.#reports;
+    if (reports === undefined) return DONE;
+    const { vips, bgpPeers, clock, enqueue } = this.#deps;
+    const [last, now] = [this.#lastScan, clock.monotonicMs()];
+    const waitMs = (last?.atMs ?? Number.NEGATIVE_INFINITY) + MIN_SCAN_INTERVAL_MS - now;
+    if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
+    const [peers, speakers] = [bgpPeers.list(), reports.speakers()];
+    const shared = JSON.stringify([peers.map(({ meta }) => meta.name), reports.summary()]);
+    this.#lastScan = { atMs: now, speakers, shared };
+    if (speakers !== last?.speakers) for (const { meta } of peers) enqueue({ type: "bgp-peer", name: meta.name });
+    enqueue({ type: "bgp-expiry" });
+    const changed = reports.takeChangedAddresses();
+    for (const [name, ip] of this.#addresses) {
+      const isAffected = shared !== last?.shared || (ip !== undefined && includesIp(changed, ip));
+      const vip = isAffected ? vips.get(name) : undefined;
+      if (vip === undefined) continue;
+      if (isBeingReleased(vip) && !this.isRouted(vip)) enqueue({ type: "vip", name });
+      else if (planVipStatus(vip, peers, reports, clock.wallMs()) !== undefined) enqueue({ type: "bgp-vip", name });
+    }
+    return DONE;
+  }
+
+  async expireLeases(): Promise<Outcome> {
+    const reports = this.#reports;
+    if (reports === undefined) return DONE;
+    const { clock } = this.#deps;
+    for (const node of reports.overdue(clock.monotonicMs())) {
+      if (await hasUnseenRenewal(this.#deps, node)) reports.postponeExpiry(node, clock.monotonicMs());
+      else {
+        reports.expire(node, clock.monotonicMs());
+        this.#deps.enqueue({ type: "bgp-scan" });
+      }
+    }
+    const afterMs = reports.nextExpiryMs() - clock.monotonicMs();
+    return Number.isFinite(afterMs) ? { type: "requeue", afterMs } : DONE;
   }
 
   #startOrStopTracking(): void {
@@ -175,57 +214,17 @@ export class BgpReconciler {
     else if (this.#reports === undefined) {
       this.#reports = new BgpReports(leases.list(), renewals, clock.monotonicMs());
       this.#turn = bgpPeers.list().find(({ reset }) => reset !== undefined)?.reset;
-      enqueue("bgp:expire");
+      enqueue({ type: "bgp-expiry" });
     }
   }
 
-  #scan(reports: BgpReports, nowText: string): Outcome {
-    const { vips, bgpPeers, clock, enqueue } = this.#deps;
-    const [last, now] = [this.#lastScan, clock.monotonicMs()];
-    const waitMs = (last?.atMs ?? Number.NEGATIVE_INFINITY) + MIN_SCAN_INTERVAL_MS - now;
-    if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
-    const [peers, speakers] = [bgpPeers.list(), reports.speakers()];
-    const shared = JSON.stringify([peers.map(({ meta }) => meta.name), reports.summary()]);
-    this.#lastScan = { atMs: now, speakers, shared };
-    if (speakers !== last?.speakers) for (const { meta } of peers) enqueue(`bgp:peer:${meta.name}`);
-    enqueue("bgp:expire");
-    const changed = reports.takeChangedAddresses();
-    for (const [name, ip] of this.#addresses) {
-      const isAffected = shared !== last?.shared || (ip !== undefined && includesIp(changed, ip));
-      const vip = isAffected ? vips.get(name) : undefined;
-      if (vip === undefined) continue;
-      if (isBeingReleased(vip) && !this.isRouted(vip)) enqueue(`vip:${name}`);
-      else if (planVipStatus(vip, peers, reports, nowText) !== undefined) enqueue(`bgp:vip:${name}`);
-    }
-    return DONE;
-  }
-
-  async #expireLeases(reports: BgpReports): Promise<Outcome> {
-    const { clock } = this.#deps;
-    for (const node of reports.overdue(clock.monotonicMs())) {
-      if (await hasUnseenRenewal(this.#deps, node)) reports.postponeExpiry(node, clock.monotonicMs());
-      else {
-        reports.expire(node, clock.monotonicMs());
-        this.#deps.enqueue("bgp:scan");
-      }
-    }
-    const afterMs = reports.nextExpiryMs() - clock.monotonicMs();
-    return Number.isFinite(afterMs) ? { type: "requeue", afterMs } : DONE;
-  }
-
-  async #writeStatus(
-    key: string,
-    plural: string,
-    meta: ObjectMeta,
-    status: JsonObject,
-    intervalMs = 0,
-  ): Promise<Outcome> {
+  async #writeStatus(plural: string, meta: ObjectMeta, status: JsonObject, intervalMs = 0): Promise<Outcome> {
+    const key = `${plural}/${meta.name}`;
     const now = this.#deps.clock.monotonicMs();
-    const lastWriteMs = this.#lastWriteMs.get(key) ?? Number.NEGATIVE_INFINITY;
-    const waitMs = lastWriteMs + Math.max(intervalMs, MIN_WRITE_INTERVAL_MS) - now;
+    const waitMs = this.#throttle.waitMs(key, now, intervalMs);
     if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
     await patchStatus(this.#deps.api, plural, meta, status);
-    this.#lastWriteMs.set(key, now);
+    this.#throttle.recordWrite(key, now);
     return DONE;
   }
 }

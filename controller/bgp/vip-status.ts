@@ -17,15 +17,12 @@ import type { BgpReports, SpeakerSummary } from "./reports.ts";
 const MAX_NAMES = 8;
 const LAYER2_CONDITIONS: ReadonlySet<string> = new Set(["Conflict", "Unreachable"]);
 
-/**
- * Returns the status for a merge patch, or undefined if nothing needs to be written. `nowText` is the current time in
- * RFC 3339 format.
- */
+/** Returns the status for a merge patch, or undefined if nothing needs to be written. */
 export function planVipStatus(
   vip: VirtualIP,
   peers: readonly BGPPeer[],
   reports: BgpReports,
-  nowText: string,
+  wallMs: number,
 ): JsonObject | undefined {
   const ip = ipOfVipName(vip.meta.name);
   // A write would only delay the deletion of a released address.
@@ -44,7 +41,7 @@ export function planVipStatus(
   const announced = announcedCondition(vip, vip.bgp, announcing.length > 0, peers, speakers);
   const kept = vip.conditions.filter(({ type }) => !LAYER2_CONDITIONS.has(type));
   if (kept.length === vip.conditions.length && isConditionUpToDate(kept, announced)) return status;
-  const condition = stampCondition(kept, announced, { nowText, observedGeneration: undefined });
+  const condition = stampCondition(kept, announced, { wallMs, observedGeneration: undefined });
   return { ...status, conditions: withCondition(kept, condition).map(conditionJson) };
 }
 

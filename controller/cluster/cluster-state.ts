@@ -27,15 +27,12 @@ import { requestedIps } from "../ipam/rules/requests.ts";
 import { recordSharingInfo } from "../ipam/rules/sharing.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { type AssumeCache, createAssumeCache } from "./assume-cache.ts";
+import type { QueueKey } from "./queue-key.ts";
 import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "./wake-triggers.ts";
 
 export interface ClusterStateDeps extends Caches {
   readonly renewals: LeaseTracker;
-  /**
-   * Keys are `service:namespace/name`, `vip:name`, `pool:name`, `waiting` (pools or namespace labels changed, so retry
-   * all Services that wait for an address) and `freed` (an address may have become available).
-   */
-  enqueue(key: string): void;
+  enqueue(key: QueueKey): void;
 }
 
 /**
@@ -88,9 +85,10 @@ export class ClusterState {
     for (const { name, labels } of namespaces.list())
       this.#fingerprints.set(`namespace/${name}`, JSON.stringify(labels));
     this.#rebuildAllocator();
-    for (const service of [...services.list()].sort(byStartupOrder)) enqueue(`service:${serviceKey(service.meta)}`);
+    for (const service of [...services.list()].sort(byStartupOrder))
+      enqueue({ type: "service", name: serviceKey(service.meta) });
     for (const vip of vips.list()) this.onVip(vip.meta.name);
-    for (const name of this.pools.keys()) enqueue(`pool:${name}`);
+    for (const name of this.pools.keys()) enqueue({ type: "pool", name });
   }
 
   /**
@@ -109,14 +107,14 @@ export class ClusterState {
     const isEcho = this.services.isConfirmed(key);
     this.#refreshService(key);
     if (isEcho) return;
-    this.#deps.enqueue(`service:${key}`);
+    this.#deps.enqueue({ type: "service", name: key });
   }
 
   onVip(name: string): void {
     const before = this.allocations.vips.get(name);
     const isEcho = this.vips.isConfirmed(name);
     this.#refreshVip(name);
-    this.#deps.enqueue(`vip:${name}`);
+    this.#deps.enqueue({ type: "vip", name });
     const inVip = [...(before?.services ?? []), ...(this.allocations.vips.get(name)?.services ?? [])].map(serviceKey);
     const claimed = this.allocations.claims.get(name)?.keys() ?? [];
     const affected = new Set([...inVip, ...claimed]);
@@ -125,7 +123,7 @@ export class ClusterState {
     const creator = this.allocations.creating.get(name)?.key;
     const hasNoConflict = knownForeignMac(this.allocations.vips.get(name)) === "";
     if (hasNoConflict && affected.size === 1 && (isEcho || (creator !== undefined && affected.has(creator)))) return;
-    for (const key of affected) this.#deps.enqueue(`service:${key}`);
+    for (const key of affected) this.#deps.enqueue({ type: "service", name: key });
   }
 
   /** Also called while another replica is the leader, so that this one knows each pool's last valid spec later. */
@@ -141,7 +139,7 @@ export class ClusterState {
     const isSame = before?.compiled === after?.compiled && isPoolDeleting(before) === isPoolDeleting(after);
     // `enqueue` can start the reconcile synchronously, so the allocator must be marked stale first.
     if (!isSame) this.#invalidateAllocator();
-    this.#deps.enqueue(`pool:${name}`);
+    this.#deps.enqueue({ type: "pool", name });
     if (isSame) return;
     for (const [pool, usage] of this.allocations.poolUsage) {
       // This pool's VirtualIPs carry a copy of its settings. VirtualIPs whose own pool no longer covers their address
@@ -157,7 +155,7 @@ export class ClusterState {
     const labels = this.#deps.namespaces.get(name)?.labels;
     if (!this.#updateFingerprint(`namespace/${name}`, labels && JSON.stringify(labels))) return;
     this.allocations.poolOrderCache.delete(name);
-    this.#deps.enqueue("waiting");
+    this.#deps.enqueue({ type: "retry-all-pending" });
   }
 
   onNode(name: string): void {
@@ -194,7 +192,7 @@ export class ClusterState {
   enqueuePoolOf(name: string): void {
     const ip = ipOfVipName(name);
     const pool = ip && poolOf(this.allocations.allocator, ip);
-    if (pool !== undefined) this.#deps.enqueue(`pool:${pool.name}`);
+    if (pool !== undefined) this.#deps.enqueue({ type: "pool", name: pool.name });
   }
 
   /** Call it periodically. Forgets our writes that the watch never confirmed, and ends expired reservations. */
@@ -206,8 +204,8 @@ export class ClusterState {
 
   #invalidateAllocator(): void {
     this.#isAllocatorStale = true;
-    this.#deps.enqueue("waiting");
-    for (const pool of this.pools.keys()) this.#deps.enqueue(`pool:${pool}`);
+    this.#deps.enqueue({ type: "retry-all-pending" });
+    for (const pool of this.pools.keys()) this.#deps.enqueue({ type: "pool", name: pool });
   }
 
   #rebuildAllocator(): void {
@@ -219,19 +217,19 @@ export class ClusterState {
     // Enqueue the VirtualIPs whose InPool condition may change: a pool edit removed or restored their address, or the
     // cause changed, for example because the pool is now deleted.
     for (const name of new Set([...before.keys(), ...after.keys()])) {
-      if (before.get(name) !== after.get(name)) this.#deps.enqueue(`vip:${name}`);
+      if (before.get(name) !== after.get(name)) this.#deps.enqueue({ type: "vip", name });
     }
   }
 
   /** Enqueues the Services that have this VirtualIP, except for `exceptKey`. */
   #enqueueServicesOf(name: string, exceptKey = ""): void {
     const keys = (this.allocations.vips.get(name)?.services ?? []).map(serviceKey);
-    for (const key of keys) if (key !== exceptKey) this.#deps.enqueue(`service:${key}`);
+    for (const key of keys) if (key !== exceptKey) this.#deps.enqueue({ type: "service", name: key });
   }
 
   /** Enqueues the Services that request this address, so that their messages name its current owner. */
   #enqueueRequesters(name: string): void {
-    for (const key of this.#requestersOf(name)) this.#deps.enqueue(`service:${key}`);
+    for (const key of this.#requestersOf(name)) this.#deps.enqueue({ type: "service", name: key });
   }
 
   /** Stores the fingerprint and returns whether it differs from the previous one for this key. */
@@ -257,7 +255,7 @@ export class ClusterState {
     if (this.#recordSpecAddresses(key, this.services.get(key))) this.#invalidateAllocator();
     this.#refreshSharer(key);
     const before = this.allocations.claimsByService.get(key) ?? [];
-    if (setService(this.allocations, key, this.services.get(key))) this.#deps.enqueue("freed");
+    if (setService(this.allocations, key, this.services.get(key))) this.#deps.enqueue({ type: "retry-next-pending" });
     const after = this.allocations.claimsByService.get(key) ?? [];
     for (const name of [...before, ...after]) {
       if (before.includes(name) && after.includes(name)) continue;
@@ -267,7 +265,7 @@ export class ClusterState {
       this.#enqueueServicesOf(name, key);
       if (!before.includes(name)) this.#enqueueRequesters(name);
       // An empty VirtualIP may have been kept only because of this Service's claim.
-      else if (this.allocations.vips.get(name)?.services.length === 0) this.#deps.enqueue(`vip:${name}`);
+      else if (this.allocations.vips.get(name)?.services.length === 0) this.#deps.enqueue({ type: "vip", name });
     }
   }
 
@@ -277,7 +275,7 @@ export class ClusterState {
    */
   #refreshSharer(key: string): void {
     if (!recordSharingInfo(this.allocations, key, this.services.get(key))) return;
-    this.#deps.enqueue("freed");
+    this.#deps.enqueue({ type: "retry-next-pending" });
     for (const vip of vipsOfService(this.allocations, key)) this.#enqueueServicesOf(vip.meta.name);
   }
 
@@ -285,14 +283,15 @@ export class ClusterState {
     const before = this.allocations.vips.get(name);
     const vip = this.vips.get(name);
     const freed = setVip(this.allocations, name, vip);
-    if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue("freed");
+    if (freed || mayUnblockPending(before, vip)) this.#deps.enqueue({ type: "retry-next-pending" });
     // Enqueue the remaining Services here, since `onVip` may skip the watch event as an echo of our own write.
     if (hasServiceLeft(before, vip)) this.#enqueueServicesOf(name);
     // Once a foreign host replies for enough addresses to suggest proxy ARP, re-evaluate the conflict on each of them.
     for (const other of vipsToReevaluate(this.allocations, before, vip)) this.#enqueueServicesOf(other);
     if (freed || before === undefined) this.enqueuePoolOf(name);
     if (before === undefined || servicesChanged(before, vip)) this.#enqueueRequesters(name);
-    for (const pool of new Set([before?.pool, vip?.pool])) if (pool !== undefined) this.#deps.enqueue(`pool:${pool}`);
+    for (const pool of new Set([before?.pool, vip?.pool]))
+      if (pool !== undefined) this.#deps.enqueue({ type: "pool", name: pool });
   }
 }
 

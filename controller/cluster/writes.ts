@@ -1,8 +1,4 @@
-/**
- * The controller's API calls. Each is one request with its preconditions, and none makes a decision. A VirtualIP is the
- * custom resource for one allocated address and is named after it. `nowText` is the current time in RFC 3339 format.
- */
-
+/** The controller's API calls. Each is one request with its preconditions, and none makes a decision. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -119,11 +115,11 @@ export async function writeVipCondition(
   api: KubeApi,
   vip: VirtualIP,
   desired: DesiredCondition,
-  nowText: string,
+  wallMs: number,
 ): Promise<void> {
   const { name, uid } = vip.meta;
   // Stamping adds lastTransitionTime, which changes only when the condition's status does.
-  const condition = stampCondition(vip.conditions, desired, { nowText, observedGeneration: undefined });
+  const condition = stampCondition(vip.conditions, desired, { wallMs, observedGeneration: undefined });
   // The uid keeps this write from recreating a deleted VirtualIP. It also makes the write fail on a newer object of the
   // same name (422, since a uid is immutable).
   const body = { apiVersion: API_VERSION, kind: "VirtualIP", metadata: { name, uid } };
@@ -152,20 +148,20 @@ export async function writeService(
   api: KubeApi,
   service: Service,
   write: ServiceWrite,
-  nowText: string,
+  wallMs: number,
 ): Promise<Service> {
   const { uid, resourceVersion } = service.meta;
   const others = service.meta.finalizers.filter((name) => name !== SERVICE_FINALIZER);
   const finalizers = write.removeFinalizer ? { finalizers: others } : {};
-  const body = { metadata: { uid, resourceVersion, ...finalizers }, status: statusPatch(service, write, nowText) };
+  const body = { metadata: { uid, resourceVersion, ...finalizers }, status: statusPatch(service, write, wallMs) };
   const path = `${servicePath({ namespace: service.meta.namespace, name: service.meta.name })}/status`;
   return parseOrThrow(await api.patch(path, "merge", body, WRITE_OPTIONS), parseServiceWithRelevantAnnotations);
 }
 
-function statusPatch(service: Service, write: ServiceWrite, nowText: string): Json {
+function statusPatch(service: Service, write: ServiceWrite, wallMs: number): Json {
   return {
     ...(write.ingress === undefined ? {} : { loadBalancer: { ingress: write.ingress.map(ingressJson) } }),
-    ...(write.condition === undefined ? {} : { conditions: conditionsAfter(service, write.condition, nowText) }),
+    ...(write.condition === undefined ? {} : { conditions: conditionsAfter(service, write.condition, wallMs) }),
   };
 }
 
@@ -173,11 +169,11 @@ function statusPatch(service: Service, write: ServiceWrite, nowText: string): Js
 function conditionsAfter(
   service: Service,
   desired: NonNullable<ServiceWrite["condition"]> | null,
-  nowText: string,
+  wallMs: number,
 ): Json {
   if (desired === null)
     return service.conditions.filter((condition) => condition.type !== ASSIGNED_CONDITION).map(conditionJson);
-  const stamp = { nowText, observedGeneration: undefined };
+  const stamp = { wallMs, observedGeneration: undefined };
   return withCondition(service.conditions, stampCondition(service.conditions, desired, stamp)).map(conditionJson);
 }
 

@@ -6,25 +6,24 @@ import { MARK_REASON } from "../../lib/model/dead-nodes.ts";
 import { asText, fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
 import type { NodeStatus, PodRef } from "./objects.ts";
 
-/** `pod` is the whole object. Returns undefined if it needs no change. `nowText` is in RFC 3339 format. */
-export type PodPatcher = (pod: Json, ref: PodRef, node: NodeStatus, nowText: string) => Json | undefined;
+/** `pod` is the whole object. Returns undefined if it needs no change. */
+export type PodPatcher = (pod: Json, ref: PodRef, node: NodeStatus, wallMs: number) => Json | undefined;
 
-export const markPatch: PodPatcher = (pod, ref, node, nowText) => {
+export const markPatch: PodPatcher = (pod, ref, node, wallMs) => {
   if (!isTrue(pod, "Ready")) return undefined;
-  const ready = { status: "False", reason: MARK_REASON, message: markMessage(node), lastTransitionTime: nowText };
-  return readyPatch(pod, ref, node, ready);
+  return readyPatch(pod, ref, node, { status: "False", reason: MARK_REASON, message: markMessage(node) }, wallMs);
 };
 
 /**
  * A kubelet normally restores the condition, but only after several seconds, and not always (kubernetes/kubernetes
  * issue 80968). After a reboot the rest of the pod's status is stale, so the mark stays until the kubelet replaces it.
  */
-export const undoPatch: PodPatcher = (pod, ref, node, nowText) => {
+export const undoPatch: PodPatcher = (pod, ref, node, wallMs) => {
   const { status, reason, message } = conditionOf(pod, "Ready");
   const isOwnMark = status === "False" && reason === MARK_REASON && message === markMessage(node);
   const gates = items(fields(fields(pod)["spec"])["readinessGates"]).map((gate) => fields(gate)["conditionType"]);
   if (!isOwnMark || !["ContainersReady", ...gates].every((type) => isTrue(pod, type))) return undefined;
-  return readyPatch(pod, ref, node, { status: "True", lastTransitionTime: nowText });
+  return readyPatch(pod, ref, node, { status: "True" }, wallMs);
 };
 
 /** The message stores the boot ID, so that any controller process can tell whether the node has rebooted since. */
@@ -33,10 +32,11 @@ function markMessage({ name, bootId }: NodeStatus): string {
 }
 
 /** Returns undefined if the pod has been replaced by another of the same name. */
-function readyPatch(pod: Json, { uid }: PodRef, node: NodeStatus, ready: JsonObject): Json | undefined {
+function readyPatch(pod: Json, { uid }: PodRef, node: NodeStatus, state: JsonObject, wallMs: number): Json | undefined {
   const { metadata, spec } = fields(pod);
   if (fields(metadata)["uid"] !== uid || fields(spec)["nodeName"] !== node.name) return undefined;
-  const conditions = conditionsOf(pod).map((one) => (one["type"] === "Ready" ? { type: "Ready", ...ready } : one));
+  const ready = { type: "Ready", ...state, lastTransitionTime: new Date(wallMs).toISOString() };
+  const conditions = conditionsOf(pod).map((one) => (one["type"] === "Ready" ? ready : one));
   return [
     { op: "test", path: "/metadata/uid", value: uid },
     { op: "test", path: "/spec/nodeName", value: node.name },

@@ -13,7 +13,7 @@ import type { ObjectMeta } from "../../lib/model/meta.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import type { Warning } from "../events/limiter.ts";
+import type { Warning } from "../events/warning.ts";
 import { hasUnseenRenewal, type LeaseReadDeps } from "../leases/read-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
@@ -153,7 +153,8 @@ export class PodMarker {
     if (meta === undefined) return;
     podsMarked.inc({});
     // The time makes the event for a second outage differ, so that it is not dropped as a repetition.
-    const message = `Marked the pod not ready at ${this.#nowText()}, because node ${node.name} seems dead: ${cause}`;
+    const time = new Date(this.#deps.clock.wallMs()).toISOString();
+    const message = `Marked the pod not ready at ${time}, because node ${node.name} seems dead: ${cause}`;
     this.#deps.warn({ kind: "Pod", apiVersion: "v1", meta, reason: "MarkedNotReady", action: "MarkPod", message });
   }
 
@@ -179,9 +180,9 @@ export class PodMarker {
 
   /** Returns the pod's metadata if it was changed. */
   async #patchPod(ref: PodRef, node: NodeStatus, patcher: PodPatcher): Promise<ObjectMeta | undefined> {
-    const { api } = this.#deps;
+    const { api, clock } = this.#deps;
     const path = apiPath("v1", "pods", ref);
-    const patch = patcher((await ignoreNotFound(api.get(path))) ?? null, ref, node, this.#nowText());
+    const patch = patcher((await ignoreNotFound(api.get(path))) ?? null, ref, node, clock.wallMs());
     const patched: Json | undefined = patch && (await ignoreNotFound(api.patch(`${path}/status`, "json", patch)));
     return parseMeta(patched ?? null);
   }
@@ -206,10 +207,6 @@ export class PodMarker {
   #serviceView(): ServiceView {
     const { slices, services, classLess } = this.#deps;
     return { slices: slices.list(), serviceOf: (key) => services.get(key), classLess };
-  }
-
-  #nowText(): string {
-    return new Date(this.#deps.clock.wallMs()).toISOString();
   }
 }
 

@@ -2,6 +2,7 @@
  * The setting markPodsNotReady. It runs the PodMarker and its watches while the ConfigMap exists and the controller has
  * the permissions. A flag would need a restart, which applying one manifest cannot cause.
  */
+
 import type { Informer } from "../../lib/kube/api.ts";
 import { createInformer } from "../../lib/kube/informer.ts";
 import { apiPath, KUBELET_LEASE_NAMESPACE, kubeletLeasePath } from "../../lib/kube/path.ts";
@@ -9,9 +10,10 @@ import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconc
 import { MARK_PODS_CONFIG_MAP, type MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
-import { parseRenewal } from "../../lib/model/speaker-lease.ts";
+import { nodeOfLeaseKey, parseRenewal } from "../../lib/model/speaker-lease.ts";
 import { checkPermissions, type Permission } from "../../lib/preflight/permissions.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
+import type { WatchEvent } from "../watches.ts";
 import { parsePodSlice } from "./objects.ts";
 import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
 
@@ -70,8 +72,11 @@ export class MarkPodsSetting {
     await this.#stopMarking();
   }
 
-  /** `gonePeers` is undefined if the Lease was deleted. */
-  onSpeakerLease(node: string, gonePeers: readonly string[] | undefined, isRenewal: boolean): void {
+  onWatchEvent({ resource, key, isRenewal }: WatchEvent): void {
+    if (resource !== "leases") return;
+    const node = nodeOfLeaseKey(key) ?? "";
+    // Undefined if the Lease was deleted.
+    const gonePeers = this.#deps.leases.get(key)?.gonePeers;
     if (isRenewal) this.#marker?.onRenewal(node);
     if (isRenewal || gonePeers === undefined) this.#marker?.onReport(node, gonePeers ?? []);
   }

@@ -1,8 +1,8 @@
 /**
  * Annotates the Leases of the speakers that may leave the layer 2 group (see lib/model/layer2-group.ts). It has its own
- * work queue, so that a thousand such writes do not delay Services. The keys are `plan`, `node:NAME` for a
- * Lease's annotation, and `label:NAME` for its label too.
+ * work queue, so that a thousand such writes do not delay Services.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
@@ -15,9 +15,11 @@ import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/mod
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
+import { formatQueueKey, parseQueueKey } from "../cluster/queue-key.ts";
 import type { Pools } from "../ipam/pools/pools.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
+import type { WatchEvent } from "../watches.ts";
 import { type GroupCandidate, planLayer2Group } from "./members.ts";
 
 export interface Layer2ReconcilerDeps {
@@ -35,6 +37,11 @@ export interface Layer2ReconcilerDeps {
   isActive(): boolean;
 }
 
+type Layer2Key =
+  | { readonly type: "plan" }
+  /** Updates the annotation of the named node's Lease. "label" also removes a stale label. */
+  | { readonly type: "annotation" | "label"; readonly name: string };
+
 export class Layer2Reconciler {
   readonly #deps: Layer2ReconcilerDeps;
   readonly #loop: Loop;
@@ -45,24 +52,14 @@ export class Layer2Reconciler {
   constructor(deps: Layer2ReconcilerDeps) {
     this.#deps = deps;
     const { clock, random, log } = deps;
-    const reconcile = (key: string) => this.#reconcile(key);
+    const reconcile = (text: string) => this.#reconcile(parseQueueKey<Layer2Key>(text));
     this.#loop = createLoop({ name: "layer2", concurrency: 4, reconcile, clock, random, log });
     this.#loop.start();
   }
 
-  onPool(): void {
-    this.#loop.add("plan");
-  }
-
-  onNode(name: string): void {
-    const lease = this.#leaseOf(name);
-    if (!isDeepStrictEqual(lease && this.#candidate(lease), this.#planned.get(name))) this.#loop.add("plan");
-  }
-
-  /** `key` is the Lease's `namespace/name`. */
-  onLease(key: string): void {
-    const node = nodeOfLeaseKey(key);
-    if (node !== undefined) this.onNode(node);
+  onWatchEvent({ resource, key }: WatchEvent): void {
+    const node = resource === "nodes" ? key : resource === "leases" ? nodeOfLeaseKey(key) : undefined;
+    if (resource === "ippools" || (node !== undefined && this.#hasChanged(node))) this.#enqueue({ type: "plan" });
   }
 
   /**
@@ -70,16 +67,26 @@ export class Layer2Reconciler {
    * its own label, but one from before the group, which runs after a rollback, does not.
    */
   sweep(): void {
-    this.#loop.add("plan");
+    this.#enqueue({ type: "plan" });
     for (const { node, layer2Label } of this.#deps.leases.list())
-      if (layer2Label === "false") this.#loop.add(`label:${node}`);
+      if (layer2Label === "false") this.#enqueue({ type: "label", name: node });
   }
 
-  async #reconcile(key: string): Promise<Outcome> {
+  #enqueue(key: Layer2Key): void {
+    this.#loop.add(formatQueueKey(key));
+  }
+
+  async #reconcile(key: Layer2Key): Promise<Outcome> {
     if (!this.#deps.isActive()) return DONE;
-    if (key === "plan") this.#plan();
-    else await this.#updateLease(key.slice(key.indexOf(":") + 1), key.startsWith("label:"));
+    if (key.type === "plan") this.#plan();
+    else await this.#updateLease(key.name, key.type === "label");
     return DONE;
+  }
+
+  /** Whether the node's speaker differs from the input of the last plan. */
+  #hasChanged(node: string): boolean {
+    const lease = this.#leaseOf(node);
+    return !isDeepStrictEqual(lease && this.#candidate(lease), this.#planned.get(node));
   }
 
   #plan(): void {
@@ -89,7 +96,8 @@ export class Layer2Reconciler {
     // After an invalid edit, the addresses are still announced by the last valid spec.
     const configs = [...pools().values()].flatMap(({ effectiveConfig }) => effectiveConfig ?? []);
     this.#group = planLayer2Group(configs, speakers);
-    for (const { node, mayLeave } of speakers) if (mayLeave === this.#group.has(node)) this.#loop.add(`node:${node}`);
+    for (const { node, mayLeave } of speakers)
+      if (mayLeave === this.#group.has(node)) this.#enqueue({ type: "annotation", name: node });
   }
 
   async #updateLease(node: string, checksLabel: boolean): Promise<void> {

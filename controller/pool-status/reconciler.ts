@@ -1,33 +1,38 @@
 /** Writes the status of each IPPool, at a limited rate, and updates the pool metrics. */
+
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import type { IPPoolStatus } from "../../lib/model/ip-pool.ts";
 import { API_VERSION, FIELD_MANAGER, POOL_FINALIZER } from "../../lib/model/meta.ts";
+import { WriteThrottle } from "../../lib/rate/write-throttle.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { removePoolFinalizer } from "../cluster/writes.ts";
-import type { Warning } from "../events/limiter.ts";
+import type { Warning } from "../events/warning.ts";
 import { countVips } from "../ipam/allocation/allocations.ts";
 import type { PlanContext } from "../ipam/context.ts";
 import { isInvalid } from "../ipam/pools/pools.ts";
 import * as metrics from "../metrics.ts";
-import { MIN_STATUS_INTERVAL_MS, planPoolStatus } from "./status.ts";
+import { planPoolStatus } from "./status.ts";
 
-export interface PoolWriterDeps {
+/** The status of one pool is written at most this often. */
+const MIN_STATUS_INTERVAL_MS = 1_000;
+
+export interface PoolStatusReconcilerDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   warn(warning: Warning): void;
 }
 
-export class PoolWriter {
-  readonly #deps: PoolWriterDeps;
-  /** When each pool's status was last written. This and the sets below are bounded by the number of pools. */
-  readonly #lastWriteMs = new Map<string, number>();
-  /** The work queue keys of pools whose reconcile is postponed until their status may be written again. */
-  readonly #queued = new Set<string>();
+export class PoolStatusReconciler {
+  readonly #deps: PoolStatusReconcilerDeps;
+  /** This and the sets below are bounded by the number of pools. */
+  readonly #throttle = new WriteThrottle(MIN_STATUS_INTERVAL_MS);
+  /** The pools whose reconcile is postponed until their status may be written again. */
+  readonly #postponed = new Set<string>();
   readonly #poolsWithMetrics = new Set<string>();
 
-  constructor(deps: PoolWriterDeps) {
+  constructor(deps: PoolStatusReconcilerDeps) {
     this.#deps = deps;
   }
 
@@ -35,41 +40,39 @@ export class PoolWriter {
    * Whether a postponed reconcile of the pool is already scheduled. When many Services are created at once, each
    * changes the pool's counts, and that one reconcile covers them all.
    */
-  isQueued(key: string): boolean {
-    return this.#queued.has(key);
+  isPostponed(name: string): boolean {
+    return this.#postponed.has(name);
   }
 
   clear(): void {
-    this.#lastWriteMs.clear();
-    this.#queued.clear();
+    this.#throttle.clear();
+    this.#postponed.clear();
     for (const pool of this.#poolsWithMetrics) this.#removePoolMetrics(pool);
   }
 
-  /** Brings one pool's status and metrics up to date. `nowText` is the current time in RFC 3339 format. */
-  async reconcile(name: string, { allocations, pools }: PlanContext, nowText: string): Promise<Outcome> {
+  /** Brings one pool's status and metrics up to date. */
+  async reconcile(name: string, { allocations, pools }: PlanContext): Promise<Outcome> {
     const entry = pools.get(name);
     const now = this.#deps.clock.monotonicMs();
-    const due = nextWriteMs(this.#lastWriteMs, name);
-    if (entry !== undefined && now < due) {
-      this.#queued.add(`pool:${name}`);
-      return { type: "requeue", afterMs: due - now };
+    const waitMs = this.#throttle.waitMs(name, now);
+    if (entry !== undefined && waitMs > 0) {
+      this.#postponed.add(name);
+      return { type: "requeue", afterMs: waitMs };
     }
-    this.#queued.delete(`pool:${name}`);
-    // Each allocated address has one VirtualIP object ("vip"), so their count is the number of addresses in use.
+    this.#postponed.delete(name);
     for (const family of [4, 6] as const)
       metrics.addressesInUse.set({ family: `IPv${family}` }, countVips(allocations, family));
     metrics.poolsInvalid.set({}, [...pools.values()].filter(isInvalid).length);
     if (entry === undefined) {
       this.#removePoolMetrics(name);
-      this.#lastWriteMs.delete(name);
+      this.#throttle.forget(name);
       return DONE;
     }
     const hasOldFinalizer = entry.pool.meta.finalizers.includes(POOL_FINALIZER);
-    // `apply` is the body for a server-side apply of the status, or undefined if the status is up to date.
-    const { status, apply, warning } = planPoolStatus(entry, allocations, nowText);
+    const { status, apply, warning } = planPoolStatus(entry, allocations, this.#deps.clock.wallMs());
     this.#setPoolMetrics(name, status, allocations.poolUsage.get(name)?.quarantined.size ?? 0);
     if (!hasOldFinalizer && apply === undefined) return DONE;
-    this.#lastWriteMs.set(name, now);
+    this.#throttle.recordWrite(name, now);
     if (hasOldFinalizer) await removePoolFinalizer(this.#deps.api, entry.pool);
     // Earlier versions of Berth put a finalizer on each pool. Removing it may have completed the pool's deletion, so do
     // not write the status now. The removal causes a watch event, and so another reconcile.
@@ -79,13 +82,11 @@ export class PoolWriter {
     if (warning !== undefined) {
       const { reason, message } = warning;
       const { meta } = entry.pool;
-      // The events API requires an `action`: what Berth was doing when it found the problem.
       this.#deps.warn({ kind: "IPPool", apiVersion: API_VERSION, meta, reason, action: "ReadPool", message });
     }
     return DONE;
   }
 
-  /** `quarantined` counts the addresses that are withheld for a time because a host outside the cluster used them. */
   #setPoolMetrics(pool: string, status: IPPoolStatus, quarantined: number): void {
     this.#poolsWithMetrics.add(pool);
     metrics.quarantined.set({ pool }, quarantined);
@@ -103,9 +104,4 @@ export class PoolWriter {
       metrics.poolAddressesInUse.remove({ pool, family });
     }
   }
-}
-
-/** The earliest time at which the pool's status may be written again. */
-function nextWriteMs(times: ReadonlyMap<string, number>, name: string): number {
-  return (times.get(name) ?? Number.NEGATIVE_INFINITY) + MIN_STATUS_INTERVAL_MS;
 }

@@ -48,8 +48,6 @@ const MODE_MESSAGES: Readonly<Record<AnnouncementMode, string>> = {
 export const RETAINED_CONDITION = "Retained";
 /** Present while addresses of the pool are quarantined. */
 export const QUARANTINED_CONDITION = "Quarantined";
-/** The status of one pool is written at most this often. */
-export const MIN_STATUS_INTERVAL_MS = 1_000;
 const DELETING_MESSAGE =
   "The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged";
 const MAX_ITEMS_PER_MESSAGE = 16;
@@ -69,7 +67,7 @@ export interface PoolStatusPlan {
   readonly warning: DesiredCondition | undefined;
 }
 
-export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowText: string): PoolStatusPlan {
+export function planPoolStatus(entry: PoolEntry, allocations: Allocations, wallMs: number): PoolStatusPlan {
   const { pool } = entry;
   const status = computePoolStatus(entry, allocations);
   const ready = readyCondition(entry, allocations);
@@ -88,7 +86,7 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, nowTe
   const isLastValidSpecCurrent = sortedJson(lastValidSpec) === sortedJson(pool.lastValid?.raw);
   if (isReadyCurrent && areOptionalConditionsCurrent && isLastValidSpecCurrent && sameStatus(status, pool.status))
     return { status, apply: undefined, warning: undefined };
-  const stamp = { nowText, observedGeneration: pool.meta.generation };
+  const stamp = { wallMs, observedGeneration: pool.meta.generation };
   const desiredConditions = [ready, ...optionalConditions];
   const conditions = desiredConditions.map((desired) => conditionJson(stampCondition(pool.conditions, desired, stamp)));
   const { name, uid, resourceVersion } = pool.meta;

@@ -1,21 +1,28 @@
 /**
- * Executes the plan for one Service. A plan is an ordered list of "effects": API calls to make and warnings to emit.
- * The objects that the API server returns go into the controller's cache, so that the next plan starts from them. A
- * VirtualIP is the custom resource for one allocated address and is named after that address.
+ * Executes the plan for one Service. The objects that the API server returns go into the controller's cache, so that
+ * the next plan starts from them.
  */
 
 import type { KubeApi } from "../../lib/kube/api.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
 import type { Service } from "../../lib/model/service.ts";
+import { serviceKey } from "../../lib/model/service.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
 import type { Observation } from "../cluster/cluster-state.ts";
 import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "../cluster/writes.ts";
+import type { Warning } from "../events/warning.ts";
+import { serviceWarning } from "../events/warning.ts";
+import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import type { Effect, ObjectVersion } from "../ipam/assignment/effects.ts";
 import { addressCollisions, writes } from "../metrics.ts";
+import { reportRelease } from "../vips/reconciler.ts";
 
 export interface ExecutorDeps {
   readonly api: KubeApi;
-  /** RFC 3339. */
-  nowText(): string;
+  readonly clock: Clock;
+  readonly log: Logger;
   /** Checked before every write. A process that is no longer the leader stops writing. */
   isLeader(): boolean;
   /**
@@ -25,10 +32,7 @@ export interface ExecutorDeps {
   isOutdated(): boolean;
   /** Stores an object that a write or read returned in the controller's cache, without waiting for its watch event. */
   observe(object: Observation): void;
-  warn(service: Service, reason: string, message: string): void;
-  onStatusWritten(service: Service): void;
-  /** Called when a VirtualIP was deleted. The address becomes free when the watch confirms that. */
-  onAddressReleased(address: string): void;
+  warn(warning: Warning): void;
 }
 
 /** "replan": the plan was based on outdated state. Any newer object has been passed to `observe`. */
@@ -46,7 +50,7 @@ export async function executePlan(
     if (!deps.isLeader()) return "not-leader";
     if (deps.isOutdated()) return "replan";
     if (effect.type === "warn") {
-      if (current !== undefined) deps.warn(current, effect.reason, effect.message);
+      if (current !== undefined) deps.warn(serviceWarning(current, effect));
       continue;
     }
     const result = await withWriteMetric(effect.type, () => executeEffect(deps, key, current, effect));
@@ -78,7 +82,7 @@ async function executeEffect(
     case "delete-vip":
       return replanIfVipChanged(deps, effect, async () => {
         await deleteVip(api, effect);
-        deps.onAddressReleased(effect.address);
+        reportRelease(deps.log, effect.address, "released");
       });
     case "confirm-service":
       return confirmService(deps, key, current);
@@ -86,9 +90,9 @@ async function executeEffect(
       if (current === undefined) throw new BerthError("internal", `cannot update Service ${key}: not found`);
       const target = current;
       return replanIfServiceChanged(deps, key, async () => {
-        const written = await writeService(api, target, effect, deps.nowText());
+        const written = await writeService(api, target, effect, deps.clock.wallMs());
         observe({ type: "service", key, service: written });
-        deps.onStatusWritten(written);
+        logStatusWrite(deps.log, written);
         return written;
       });
     }
@@ -177,4 +181,13 @@ async function withWriteMetric(write: string, run: () => Promise<EffectResult>):
 function splitKey(key: string): { readonly namespace: string; readonly name: string } {
   const [namespace = "", name = ""] = key.split("/");
   return { namespace, name };
+}
+
+/** Logs assignments and releases. Any other status write reports a problem, which is logged when its warning is sent. */
+function logStatusWrite(log: Logger, { meta, ingress, conditions }: Service): void {
+  const condition = findCondition(conditions, ASSIGNED_CONDITION);
+  if (condition !== undefined && condition.reason !== "Assigned") return;
+  const fields = { service: serviceKey(meta), addresses: ingress.map(({ ip }) => ip) };
+  if (condition === undefined) log.info({ ...fields, reason: "released" }, "Service is no longer managed by Berth");
+  else log.info({ ...fields, reason: condition.reason }, condition.message);
 }

@@ -1,12 +1,10 @@
 /**
- * Reconciles VirtualIPs, the custom resources for allocated addresses. A VirtualIP's holder is the node that announces
- * the address. Berth's agent on each node is called the speaker.
- *
+ * Reconciles VirtualIPs:
  * - The InPool condition is kept up to date. It says whether the pool still contains the address.
  * - A VirtualIP without Services is deleted once its holder has stopped announcing and its BGP routes are withdrawn.
- * - A quarantined VirtualIP is deleted when its time is up. Until then it blocks an address that a host outside the
- *   cluster uses.
+ * - A quarantined VirtualIP is deleted when its time is up.
  */
+
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -14,6 +12,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { QueueKey } from "../cluster/queue-key.ts";
 import { deleteVip, removeVipFinalizer, writeVipCondition } from "../cluster/writes.ts";
 import { claimsOn } from "../ipam/allocation/allocations.ts";
 import { holderOf, ipOfVipName } from "../ipam/allocation/vips.ts";
@@ -39,9 +38,7 @@ export interface VipReconcilerDeps extends LeaseReadDeps {
   isLeader(): boolean;
   /** Whether a live speaker still announces a BGP route to the address. */
   isRouted(vip: VirtualIP): boolean;
-  enqueueServices(keys: readonly string[]): void;
-  /** The current time in RFC 3339 format. */
-  nowText(): string;
+  enqueue(key: QueueKey): void;
 }
 
 export class VipReconciler {
@@ -60,10 +57,11 @@ export class VipReconciler {
     this.#holderChecker.expire(now);
   }
 
-  async reconcile(vip: VirtualIP): Promise<Outcome> {
+  async reconcile(name: string): Promise<Outcome> {
+    const vip = this.#cluster.vips.get(name);
+    if (vip === undefined) return DONE;
     const decision = evaluateRelease(vip);
     switch (decision.type) {
-      // The VirtualIP is in use, or waits only for another program's finalizer.
       case "stays":
         return vip.meta.deletionTimestamp === undefined ? this.#updateInPoolCondition(vip) : DONE;
       case "remove-finalizer":
@@ -80,8 +78,7 @@ export class VipReconciler {
         }
         return { type: "requeue", afterMs: Math.min(remainingMs, QUARANTINE_RECHECK_MS) };
       }
-      // The VirtualIP has no Services left, or is being deleted.
-      case "released":
+      case "releasing":
         return this.#isStillClaimed(vip) ? { type: "requeue", afterMs: CLAIMED_RECHECK_MS } : this.#release(vip);
       default:
         return assertNever(decision);
@@ -96,7 +93,7 @@ export class VipReconciler {
     // Retry later, in case the move does not happen. All retries in this file wait for HOLDER_CHECK_MS.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
     if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
-    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.nowText()));
+    await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.clock.wallMs()));
     return DONE;
   }
 
@@ -111,7 +108,7 @@ export class VipReconciler {
     const listed = claimsOn(allocations, ip).flatMap(({ key }) => services.get(key) ?? []);
     // A Service of another class got the address elsewhere and never joins the VirtualIP.
     const claims = listed.filter((service) => isManagedByBerth(service, this.#deps.classLess));
-    this.#deps.enqueueServices(claims.map((service) => serviceKey(service.meta)));
+    for (const service of claims) this.#deps.enqueue({ type: "service", name: serviceKey(service.meta) });
     // `creating` has the addresses for which a Service's reconcile is creating a VirtualIP right now.
     return claims.length > 0 || allocations.creating.has(meta.name);
   }
@@ -131,7 +128,7 @@ export class VipReconciler {
 
   /** Deletes the VirtualIP, which frees the address, once no node announces it any more. */
   async #release(vip: VirtualIP): Promise<Outcome> {
-    const { api, clock } = this.#deps;
+    const { api, clock, log } = this.#deps;
     const node = holderOf(vip);
     // Here "released" means that no node holds the address, and "holding" that the holder may still be announcing it.
     const holderStatus = node === undefined ? "released" : await this.#holderChecker.check(node, clock.monotonicMs());
@@ -139,16 +136,18 @@ export class VipReconciler {
     if (!this.#deps.isLeader()) return DONE;
     const isDeleting = vip.meta.deletionTimestamp !== undefined;
     const outcome = await this.#requeueOnConflict(isDeleting ? removeVipFinalizer(api, vip) : deleteVip(api, vip.meta));
-    if (outcome.type === "done") this.reportRelease(vip.address, holderStatus, node);
+    if (outcome.type === "done") reportRelease(log, vip.address, holderStatus, node);
     return outcome;
   }
+}
 
-  /**
-   * `because` is a metric label that says how Berth knows that the holder has stopped announcing. Its values are
-   * "released", "node-gone" and "lease-expired".
-   */
-  reportRelease(address: string, because: string, holder = ""): void {
-    metrics.addressesReleased.inc({ because });
-    this.#deps.log.info({ address, reason: because, holder }, "Released address");
-  }
+/** `because` says how Berth knows that the holder has stopped announcing. It is a metric label. */
+export function reportRelease(
+  log: Logger,
+  address: string,
+  because: "released" | "node-gone" | "lease-expired",
+  holder = "",
+): void {
+  metrics.addressesReleased.inc({ because });
+  log.info({ address, reason: because, holder }, "Released address");
 }

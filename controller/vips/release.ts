@@ -53,13 +53,13 @@ export type ReleaseDecision =
   /**
    * The VirtualIP has no Services left, or is being deleted. It may be removed once its holder has stopped announcing.
    */
-  | { readonly type: "released" };
+  | { readonly type: "releasing" };
 
 export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   const { meta, services, quarantine } = vip;
   const hasOldFinalizer = meta.finalizers.includes(VIRTUAL_IP_FINALIZER);
-  if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "released" : "stays" };
-  if (isBeingReleased(vip)) return { type: "released" };
+  if (meta.deletionTimestamp !== undefined) return { type: hasOldFinalizer ? "releasing" : "stays" };
+  if (isBeingReleased(vip)) return { type: "releasing" };
   if (hasOldFinalizer) return { type: "remove-finalizer" };
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
 }

@@ -2,6 +2,7 @@
  * Serves the read-only web UI for `kubectl berth ui`. It listens on the pod's 127.0.0.1, so viewing it requires
  * permission to port-forward.
  */
+
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Informer, KubeApi } from "../../lib/kube/api.ts";
 import { createInformer } from "../../lib/kube/informer.ts";
@@ -14,24 +15,22 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { buildPlanContext } from "../ipam/context.ts";
 import type { Leader } from "../leader/leader-loop.ts";
-import type { LeaseTracker } from "../leases/tracker.ts";
 import { findDeadNodes } from "../view/dead-nodes.ts";
 import { MoveFinder } from "../view/moves.ts";
 import { type ReadyEndpoints, WEB_UI_PORT } from "../view/view.ts";
-import type { Watches } from "../watches.ts";
+import type { WatchEvent, Watches } from "../watches.ts";
 import { Browser } from "./browser.ts";
 import { DOCUMENT } from "./document.ts";
 import { buildPageState, MAX_MOVES, type PageState, type TimedMove } from "./page-state.ts";
 import { STYLE } from "./style.ts";
 
-export interface PageSource {
+export interface WebUiSource {
   /** The namespace in which the controller runs. */
   readonly namespace: string;
   readonly api: KubeApi;
   readonly watches: Watches;
   /** Returns the controller's leader election Lease as last seen. `changedMs` is when that Lease last changed. */
   readonly observedLease: () => Leader["observed"];
-  readonly renewals: LeaseTracker;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -39,9 +38,8 @@ export interface PageSource {
   readonly port?: number;
 }
 
-export interface Page {
-  /** Called when the VirtualIP (the custom resource for one allocated address) with this name changes. */
-  onVip(name: string): void;
+export interface WebUi {
+  onWatchEvent(event: WatchEvent): void;
   /** Called once all caches have synced. */
   onSynced(): void;
   close(): void;
@@ -70,7 +68,7 @@ const HEADERS = {
 const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
 /** If the port is unavailable, the error is only logged, so that the controller keeps working. */
-export function startPage(source: PageSource): Page {
+export function startWebUi(source: WebUiSource): WebUi {
   const { watches, clock, log, port = WEB_UI_PORT } = source;
   const moveFinder = new MoveFinder();
   /**
@@ -98,8 +96,8 @@ export function startPage(source: PageSource): Page {
   );
   server.listen(port, "127.0.0.1", () => log.info({ listens: server.address() }, "Serving status page"));
   return {
-    onVip: (name) => {
-      const move = moveFinder.recordChange(name, watches.vips.get(name));
+    onWatchEvent: ({ resource, key }) => {
+      const move = resource === "virtualips" ? moveFinder.recordChange(key, watches.vips.get(key)) : undefined;
       if (move !== undefined) moves = [{ ...move, atMs: clock.wallMs() }, ...moves].slice(0, MAX_MOVES);
     },
     onSynced: () => moveFinder.setInitialList(watches.vips.list()),
@@ -111,7 +109,7 @@ export function startPage(source: PageSource): Page {
   };
 }
 
-function watchSlices({ api, clock, random, log }: PageSource): Informer<ReadyEndpoints> {
+function watchSlices({ api, clock, random, log }: WebUiSource): Informer<ReadyEndpoints> {
   const path = apiPath("discovery.k8s.io/v1", "endpointslices");
   const nothing = (): void => undefined;
   const options = { path, parse: parseReadyEndpoints, onChange: nothing, onSynced: nothing, isOptional: true };
@@ -129,13 +127,13 @@ function parseReadyEndpoints(raw: Json): ReadyEndpoints | undefined {
 
 /** Returns a string that explains the delay if there is nothing to show yet. */
 function currentPageState(
-  { namespace, watches, observedLease, renewals, clock }: PageSource,
+  { namespace, watches, observedLease, clock }: WebUiSource,
   moves: readonly TimedMove[],
   listSlices: () => readonly ReadyEndpoints[],
 ): PageState | string {
   const missing = watches.missing().join(", ");
   if (missing !== "") return `The controller is starting. Waiting for caches to sync: ${missing}.`;
-  const { services, vips, pools, nodes, leases } = watches;
+  const { services, vips, pools, nodes, leases, renewals } = watches;
   const { lease, changedMs } = observedLease();
   // Ages count up to the latest renewal of any Lease, and not up to now. Otherwise an API server outage would make
   // every node look dead.

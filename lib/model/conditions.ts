@@ -71,14 +71,14 @@ export function isConditionUpToDate(conditions: readonly Condition[], desired: D
 export function stampCondition(
   conditions: readonly Condition[],
   desired: DesiredCondition,
-  stamp: { readonly nowText: string; readonly observedGeneration: number | undefined },
+  stamp: { readonly wallMs: number; readonly observedGeneration: number | undefined },
 ): Condition {
   const found = findCondition(conditions, desired.type);
   const keepsTransitionTime = found?.status === desired.status && found.lastTransitionTime !== "";
   return {
     ...desired,
     message: truncateToBytes(desired.message, MESSAGE_MAX_BYTES),
-    lastTransitionTime: keepsTransitionTime ? found.lastTransitionTime : stamp.nowText,
+    lastTransitionTime: keepsTransitionTime ? found.lastTransitionTime : new Date(stamp.wallMs).toISOString(),
     observedGeneration: stamp.observedGeneration,
   };
 }

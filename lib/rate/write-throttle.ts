@@ -28,6 +28,11 @@ export class WriteThrottle {
     this.#lastWriteMs.delete(key);
   }
 
+  /** Forgets the keys that were last written at or before this time. */
+  forgetUpTo(timeMs: number): void {
+    for (const [key, writtenMs] of this.#lastWriteMs) if (writtenMs <= timeMs) this.#lastWriteMs.delete(key);
+  }
+
   clear(): void {
     this.#lastWriteMs.clear();
   }

@@ -142,6 +142,7 @@ describe("controller", () => {
       nodes: noCache,
       leases: noCache,
       bgpPeers: noCache,
+      renewals: new LeaseTracker(),
       enqueue: (key) => queue.push(key),
       clock,
       isLeader: () => leader.leads,
@@ -180,7 +181,7 @@ describe("controller", () => {
     expect(calls).toEqual(["create /apis/berth.dev/v1alpha1/virtualips"]);
     queue.length = 0;
     await expect(creation).rejects.toMatchObject({ code: "api-timeout" });
-    expect(queue).toContain("freed");
+    expect(queue).toContain("retry-next-pending");
   });
 
   test("retries the 16 oldest pending Services when an address is freed, and all when a pool changes", async () => {
@@ -192,15 +193,15 @@ describe("controller", () => {
     controller.begin();
     for (const key of keys) await controller.reconcile(key);
     queue.length = 0;
-    await controller.reconcile("freed");
+    await controller.reconcile("retry-next-pending");
     expect(queue.splice(0)).toEqual(keys.slice(0, 16));
-    await controller.reconcile("waiting");
+    await controller.reconcile("retry-all-pending");
     expect(queue).toEqual(keys);
   });
 
   test("does nothing before or after it leads", async () => {
     const { controller, calls, queue, leader } = build([old], []);
-    controller.onService("default/old");
+    controller.onWatchEvent({ resource: "services", key: "default/old" });
     expect(queue).toEqual([]);
     expect(await controller.reconcile("service:default/old")).toEqual({ type: "done" });
     controller.begin();

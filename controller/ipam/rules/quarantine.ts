@@ -4,8 +4,11 @@
  * quarantined: its VirtualIP (the custom resource for an allocated address) stays until a set time, without Services,
  * so that it is not allocated again. Once an address has been announced, Berth only reports the conflict.
  */
+
 import type { Family, Ip } from "../../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { Backoff } from "../../../lib/rate/backoff.ts";
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import { type Allocations, hasUnansweredProbe } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { familyOfVipName, ipOfVipName, knownForeignMac, reportedForeignMac } from "../allocation/vips.ts";
@@ -13,8 +16,7 @@ import { contains, size } from "../pools/interval-set.ts";
 import type { Pools } from "../pools/pools.ts";
 import { PROXY_ARP_THRESHOLD } from "../pools/reserved-addresses.ts";
 
-const INITIAL_QUARANTINE_MS = 600_000;
-const MAX_QUARANTINE_MS = 86_400_000;
+const QUARANTINE_DURATION: Backoff = { minMs: 600_000, maxMs: 86_400_000 };
 /** Per IP family, a pool may quarantine a twentieth of its addresses. A small pool may still quarantine this many. */
 const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;
@@ -113,7 +115,7 @@ export function describeConflict(decision: ConflictDecision | undefined, vip: Vi
 /** The first quarantine lasts ten minutes and each further one twice as long, up to a day. */
 export function createQuarantine(allocations: Allocations, vip: VirtualIP, wallMs: number): Quarantine {
   const times = (allocations.quarantineCounts.get(vip.meta.name) ?? 0) + 1;
-  const durationMs = Math.min(MAX_QUARANTINE_MS, INITIAL_QUARANTINE_MS * 2 ** Math.min(times - 1, 10));
+  const durationMs = backoffMs(QUARANTINE_DURATION, times - 1);
   return { until: new Date(wallMs + durationMs).toISOString(), times, mac: reportedForeignMac(vip) ?? "unknown" };
 }
 
@@ -123,7 +125,7 @@ export function createQuarantine(allocations: Allocations, vip: VirtualIP, wallM
  */
 export function remainingQuarantineMs({ until }: Quarantine, wallMs: number): number {
   const remaining = Date.parse(until) - wallMs;
-  return remaining > 0 && remaining <= MAX_QUARANTINE_MS ? remaining : 0;
+  return remaining > 0 && remaining <= QUARANTINE_DURATION.maxMs ? remaining : 0;
 }
 
 function countQuarantined(allocations: Allocations, pool: string, family: Family): number {

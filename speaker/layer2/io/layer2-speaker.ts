@@ -297,7 +297,7 @@ export class Layer2Speaker {
     const { api, clock, log } = this.#options;
     this.#otherLimiter.run(`condition ${effect.name} ${effect.condition.type}`, async () => {
       try {
-        await writeCondition(api, effect, new Date(clock.wallMs()).toISOString());
+        await writeCondition(api, effect, clock.wallMs());
         recordCalls.inc({ call: "condition", result: "ok" });
         const { type, status, reason, message } = effect.condition;
         log.info({ vip: effect.name, condition: `${type}=${status}`, reason }, message);

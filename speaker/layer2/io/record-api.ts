@@ -93,9 +93,9 @@ export async function writeRecord(
  * Sets a condition on the VirtualIP. Uses server-side apply with one field manager per condition type, so that writers
  * do not erase each other's conditions.
  */
-export async function writeCondition(api: KubeApi, effect: ConditionEffect, nowText: string): Promise<void> {
+export async function writeCondition(api: KubeApi, effect: ConditionEffect, wallMs: number): Promise<void> {
   const { name, uid, condition: desired } = effect;
-  const condition = stampCondition(effect.conditions, desired, { nowText, observedGeneration: undefined });
+  const condition = stampCondition(effect.conditions, desired, { wallMs, observedGeneration: undefined });
   const body = {
     apiVersion: API_VERSION,
     kind: "VirtualIP",

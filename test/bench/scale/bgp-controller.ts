@@ -1,13 +1,16 @@
 /** The controller's caches, allocation state and BGP reconciler, in simulated time. */
+
 import { BgpReconciler } from "../../../controller/bgp/reconciler.ts";
 import { ClusterState } from "../../../controller/cluster/cluster-state.ts";
-import { LeaseTracker } from "../../../controller/leases/tracker.ts";
+import type { QueueKey } from "../../../controller/cluster/queue-key.ts";
+import { formatQueueKey, parseQueueKey } from "../../../controller/cluster/queue-key.ts";
+import type { WatchEvent } from "../../../controller/watches.ts";
 import { createWatches } from "../../../controller/watches.ts";
 import type { PatchType } from "../../../lib/kube/api.ts";
 import { createLoop, DONE } from "../../../lib/kube/reconcile-loop.ts";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
-import { INTERFACES_ANNOTATION, nodeOfLeaseKey, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
+import { INTERFACES_ANNOTATION, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
 import { silentLogger as log } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { serviceBody } from "../../controller/scenarios/service-body.ts";
@@ -87,24 +90,24 @@ function startController(api: StatusApi, clock: FakeTime) {
   const deps = { clock, random: seededRandom(1), log, scheduler: clock };
   let isLeader = false;
   const ignore = () => {};
-  const handlers = {
-    ...{ onService: ignore, onPool: ignore, onNamespace: ignore, onNode: ignore, onServiceCidr: ignore },
-    onSynced: ignore,
-    onVip: (name: string) => isLeader && [bgp.onVip(name), cluster.onVip(name)],
-    onLease: (key: string) => {
-      const isRenewal = shared.renewals.observe(
-        nodeOfLeaseKey(key) ?? "",
-        watches.leases.get(key),
-        clock.monotonicMs(),
-      );
-      return isLeader && [cluster.onLease(key), bgp.onLease(key, isRenewal)];
-    },
-    onBgpPeer: (name: string) => isLeader && bgp.onPeer(name),
+  const onWatchEvent = ({ resource, key, isRenewal = false }: WatchEvent): void => {
+    if (!isLeader) return;
+    if (resource === "virtualips") {
+      bgp.onVip(key);
+      cluster.onVip(key);
+    } else if (resource === "leases") {
+      cluster.onLease(key);
+      bgp.onLease(key, isRenewal);
+    } else if (resource === "bgppeers") bgp.onPeer(key);
   };
-  const watches = createWatches(api, NAMESPACE, handlers, deps);
-  const reconcile = async (key: string) => {
-    if (key.startsWith("pool:")) cluster.planContext();
-    return key.startsWith("bgp:") ? bgp.reconcile(key.slice("bgp:".length), "2026-01-01T00:00:00Z") : DONE;
+  const watches = createWatches(api, NAMESPACE, { onWatchEvent, onSynced: ignore }, deps);
+  const reconcile = async (text: string) => {
+    const key = parseQueueKey<QueueKey>(text);
+    if (key.type === "pool") cluster.planContext();
+    if (key.type === "bgp-peer") return bgp.reconcilePeer(key.name);
+    if (key.type === "bgp-vip") return bgp.reconcileVip(key.name);
+    if (key.type === "bgp-expiry") return bgp.expireLeases();
+    return key.type === "bgp-scan" ? bgp.scan() : DONE;
   };
   const loop = createLoop({ name: "controller", concurrency: 32, reconcile, ...deps });
   const shared = {
@@ -112,8 +115,7 @@ function startController(api: StatusApi, clock: FakeTime) {
     api,
     clock,
     namespace: NAMESPACE,
-    renewals: new LeaseTracker(),
-    enqueue: (key: string) => loop.add(key),
+    enqueue: (key: QueueKey) => loop.add(formatQueueKey(key)),
     warn: ignore,
   };
   const bgp = new BgpReconciler(shared);

@@ -1,6 +1,8 @@
 /** Tests which keys each change enqueues. */
+
 import { describe, expect, test } from "@jest/globals";
 import { ClusterState } from "../../../controller/cluster/cluster-state.ts";
+import { formatQueueKey } from "../../../controller/cluster/queue-key.ts";
 import { beginCreation } from "../../../controller/ipam/allocation/allocations.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import { planPoolStatus } from "../../../controller/pool-status/status.ts";
@@ -36,8 +38,8 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
       renewals: new LeaseTracker(),
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       enqueue: (key) => {
-        told.push(key);
-        onEnqueue(key);
+        told.push(formatQueueKey(key));
+        onEnqueue(formatQueueKey(key));
       },
     },
     () => [],
@@ -137,7 +139,7 @@ describe("the watch event for the controller's own write", () => {
     queued();
     vips.delete("10.0.0.1");
     cluster.onVip("10.0.0.1");
-    expect(queued()).toEqual(expect.arrayContaining(["freed", "service:default/web", "vip:10.0.0.1"]));
+    expect(queued()).toEqual(expect.arrayContaining(["retry-next-pending", "service:default/web", "vip:10.0.0.1"]));
   });
 });
 
@@ -186,7 +188,7 @@ test("a worker that starts inside enqueue computes a pool's first status from th
   const { pools, cluster } = stage((key) => {
     if (key !== "pool:lan") return;
     const world = cluster.planContext();
-    totals.push(planPoolStatus(must(world.pools.get("lan")), world.allocations, "").status.totalIPv4);
+    totals.push(planPoolStatus(must(world.pools.get("lan")), world.allocations, 0).status.totalIPv4);
   });
   cluster.load();
   for (const generation of [1, 2]) {

@@ -3,12 +3,16 @@
  * event reaches a cache, a worker takes a key, a call is applied or responded to, or a controller crashes between the
  * two.
  */
+
 import { setImmediate as settled } from "node:timers/promises";
 import { parsePeerWithStatus } from "../../../controller/bgp/peer-status.ts";
 import { Controller } from "../../../controller/controller.ts";
-import type { Warning } from "../../../controller/events/limiter.ts";
+import type { Warning } from "../../../controller/events/warning.ts";
 import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/rules/relevant-annotations.ts";
+import type { LeaseSummary } from "../../../controller/leases/summary.ts";
 import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
+import type { WatchEvent } from "../../../controller/watches.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { WorkQueue } from "../../../lib/kube/workqueue.ts";
@@ -17,6 +21,7 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { parseServiceCidr } from "../../../lib/model/service.ts";
+import { nodeOfLeaseKey } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
@@ -61,6 +66,7 @@ export class ControllerProcess {
   readonly #random: Random;
   readonly #queue = new WorkQueue();
   readonly #caches = new Map<string, Map<string, unknown>>();
+  readonly #renewals = new LeaseTracker();
   readonly #controller: Controller;
   /** The position of each watch, by resource. Each watch is a separate connection. */
   readonly #seen = new Map<string, number>();
@@ -95,6 +101,7 @@ export class ControllerProcess {
       leases: this.#cache("leases"),
       serviceCidrs: this.#cache("servicecidrs"),
       bgpPeers: this.#cache("bgppeers"),
+      renewals: this.#renewals,
       enqueue: (key) => this.#queue.add(key, now()),
       clock: { monotonicMs: now, wallMs: () => WALL_START_MS + now() },
       isLeader: () => this.leader && !this.dead,
@@ -103,7 +110,7 @@ export class ControllerProcess {
       classLess,
       namespace: "berth-system",
     });
-    for (const key of this.#caches.get("leases")?.keys() ?? []) this.#controller.onLease(key);
+    for (const key of this.#caches.get("leases")?.keys() ?? []) this.#notify("leases", key);
     this.#controller.begin();
   }
 
@@ -143,7 +150,7 @@ export class ControllerProcess {
     if (cache === undefined || parse === undefined) return;
     if (event.object === undefined) cache.delete(event.key);
     else cache.set(event.key, parse(event.object));
-    this.#tell(event.resource, event.key);
+    this.#notify(event.resource, event.key);
   }
 
   /** Starts a worker on the next key. It runs until its first API call. */
@@ -212,7 +219,7 @@ export class ControllerProcess {
       cache.clear();
       for (const [key, raw] of listed(this.#api, resource)) cache.set(key, parse(raw));
       this.#seen.set(resource, this.#api.events.length);
-      for (const key of new Set([...gone, ...cache.keys()])) this.#tell(resource, key);
+      for (const key of new Set([...gone, ...cache.keys()])) this.#notify(resource, key);
     }
   }
 
@@ -245,7 +252,7 @@ export class ControllerProcess {
   sweep(isSpeakerAlive = true): void {
     if (this.dead) return;
     const renewal = { instance: "pod/1", renewTime: String(this.#now()) };
-    if (isSpeakerAlive) this.#controller.renewals.observe("elsewhere", renewal, this.#now());
+    if (isSpeakerAlive) this.#renewals.observe("elsewhere", renewal, this.#now());
     this.#controller.sweep();
   }
 
@@ -261,16 +268,11 @@ export class ControllerProcess {
     this.pending.length = 0;
   }
 
-  #tell(resource: string, key: string): void {
-    const controller = this.#controller;
-    if (resource === "services") controller.onService(key);
-    else if (resource === "virtualips") controller.onVip(key);
-    else if (resource === "ippools") controller.onPool(key);
-    else if (resource === "namespaces") controller.onNamespace(key);
-    else if (resource === "nodes") controller.onNode(key);
-    else if (resource === "servicecidrs") controller.onServiceCidr();
-    else if (resource === "bgppeers") controller.onBgpPeer(key);
-    else controller.onLease(key);
+  #notify(resource: string, key: string): void {
+    const lease = resource === "leases" ? this.cached<LeaseSummary>(resource, key) : undefined;
+    const node = resource === "leases" ? nodeOfLeaseKey(key) : undefined;
+    const isRenewal = node !== undefined && this.#renewals.observe(node, lease, this.#now());
+    this.#controller.onWatchEvent({ resource: resource as WatchEvent["resource"], key, isRenewal });
   }
 
   #next(resource: string): number | undefined {

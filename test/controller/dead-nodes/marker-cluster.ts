@@ -1,7 +1,7 @@
 /** Runs the real PodMarker against an in-memory API server, with simulated speakers, kubelets and time. */
 import { parsePodSlice } from "../../../controller/dead-nodes/objects.ts";
 import { PodMarker } from "../../../controller/dead-nodes/pod-marker.ts";
-import type { Warning } from "../../../controller/events/limiter.ts";
+import type { Warning } from "../../../controller/events/warning.ts";
 import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/rules/relevant-annotations.ts";
 import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";

@@ -1,12 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
-import {
-  admitEvent,
-  type EventLimiter,
-  eventJson,
-  eventNamespace,
-  initialEventLimiter,
-  type Warning,
-} from "../../../controller/events/limiter.ts";
+import { admitEvent, type EventLimiter, initialEventLimiter } from "../../../controller/events/limiter.ts";
+import type { Warning } from "../../../controller/events/warning.ts";
+import { warningEvent } from "../../../controller/events/warning.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { poolOf, serviceOf } from "../objects.ts";
 
@@ -24,7 +19,7 @@ describe("warning events", () => {
     let limit: EventLimiter = initialEventLimiter;
     return times.map(([message, at]) => {
       const decided = admitEvent(limit, warning(message), at);
-      limit = decided.limit;
+      limit = decided.limiter;
       return decided.admitted;
     });
   }
@@ -51,7 +46,7 @@ describe("warning events", () => {
     const send = (namespace: string, at: number): boolean => {
       const told = { ...warning(`m${at}`), meta: { ...serviceOf("web").meta, namespace } };
       const decided = admitEvent(limit, told, 0);
-      limit = decided.limit;
+      limit = decided.limiter;
       return decided.admitted;
     };
     const sentIn = (namespace: string) => Array.from({ length: 1_000 }, (_, at) => send(namespace, at)).filter(Boolean);
@@ -60,9 +55,9 @@ describe("warning events", () => {
 
   test("remembers a bounded number of events", () => {
     let limit: EventLimiter = initialEventLimiter;
-    for (let at = 0; at < 3000; at++) limit = admitEvent(limit, warning(`m${at}`), at * 200).limit;
+    for (let at = 0; at < 3000; at++) limit = admitEvent(limit, warning(`m${at}`), at * 200).limiter;
     expect(limit.sent.size).toBe(1000);
-    const [text = ""] = admitEvent(initialEventLimiter, warning("m".repeat(100_000)), 0).limit.sent.keys();
+    const [text = ""] = admitEvent(initialEventLimiter, warning("m".repeat(100_000)), 0).limiter.sent.keys();
     expect(text.length).toBeLessThan(1_200);
   });
 
@@ -73,8 +68,9 @@ describe("warning events", () => {
       apiVersion: "berth.dev/v1alpha1",
       meta: poolOf("first", []).meta,
     };
-    expect(eventNamespace(ofPool)).toBe("default");
-    const event = fields(eventJson(ofPool, { name: "first.1", nowText: "2026-01-01T00:00:00.123Z", instance: "pod" }));
+    const { namespace, body } = warningEvent("first.1", ofPool, Date.parse("2026-01-01T00:00:00.123Z"), "pod");
+    expect(namespace).toBe("default");
+    const event = fields(body);
     expect(event).toMatchObject({
       type: "Warning",
       eventTime: "2026-01-01T00:00:00.123000Z",

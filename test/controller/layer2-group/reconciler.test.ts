@@ -37,7 +37,7 @@ async function mayLeave(versions: readonly JsonObject[]): Promise<boolean> {
     pools: () => pools,
     isActive: () => true,
   });
-  reconciler.onPool();
+  reconciler.onWatchEvent({ resource: "ippools", key: "lan" });
   await setImmediate();
   return patches.length > 0;
 }

@@ -2,8 +2,10 @@
  * Tests how a pool's last valid spec survives leader changes, and how a status written after the controller's read is
  * handled.
  */
+
 import { expect, test } from "@jest/globals";
 import { Controller } from "../../../controller/controller.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -46,6 +48,7 @@ function build(first?: IPPool) {
     nodes: noCache,
     leases: noCache,
     bgpPeers: noCache,
+    renewals: new LeaseTracker(),
     enqueue: () => {},
     clock,
     isLeader: () => true,
@@ -58,7 +61,7 @@ function build(first?: IPPool) {
     controller,
     has: (pool: IPPool | undefined) => {
       cache.pool = pool;
-      controller.onPool("first");
+      controller.onWatchEvent({ resource: "ippools", key: "first" });
     },
     status: async () => {
       clock.ms += 1_000;

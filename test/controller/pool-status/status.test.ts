@@ -19,7 +19,7 @@ describe("pool status", () => {
     setVip(ledger, "10.0.0.2", vipOf("10.0.0.2", web, { pool: "other" }));
     const entry = pools.get(name);
     if (entry === undefined) throw new Error("no such pool");
-    return planPoolStatus(entry, ledger, NOW);
+    return planPoolStatus(entry, ledger, Date.parse(NOW));
   }
 
   const conditionOf = (apply: unknown) => JSON.parse(JSON.stringify(apply)).status.conditions[0];

@@ -3,7 +3,7 @@
  * the real controller against an in-memory API server, with simulated time.
  */
 import { setImmediate as settled } from "node:timers/promises";
-import type { Warning } from "../../../controller/events/limiter.ts";
+import type { Warning } from "../../../controller/events/warning.ts";
 import { fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";

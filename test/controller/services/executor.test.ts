@@ -1,10 +1,12 @@
 /** Every write is conditional on the resource version that the plan was based on. */
+
 import { describe, expect, test } from "@jest/globals";
 import type { Observation } from "../../../controller/cluster/cluster-state.ts";
 import { deleteVip } from "../../../controller/cluster/writes.ts";
 import type { Effect } from "../../../controller/ipam/assignment/effects.ts";
 import { type ExecutorDeps, executePlan } from "../../../controller/services/executor.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
+import { silentLogger } from "../../../lib/runtime/log.ts";
 import { must, serviceOf } from "../objects.ts";
 import { clientOf, ScriptedApi } from "../scripted-api.ts";
 
@@ -26,13 +28,12 @@ function build() {
   const seen: Observation[] = [];
   const deps: ExecutorDeps = {
     api,
-    nowText: () => "2026-01-01T00:00:00Z",
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    log: silentLogger,
     isLeader: () => true,
     isOutdated: () => false,
     observe: (one) => seen.push(one),
     warn: () => {},
-    onStatusWritten: () => {},
-    onAddressReleased: () => {},
   };
   const current = () => must(parseVirtualIP(store.get("virtualips", NAME) ?? null));
   return { store, deps, seen, current };

@@ -20,16 +20,20 @@ describe("releasing a VirtualIP", () => {
       vip: vipOf("10.0.0.1", web, OLD),
       verdict: { type: "remove-finalizer" },
     },
-    { name: "releases a VirtualIP without Services", vip: vipOf("10.0.0.1", undefined), verdict: { type: "released" } },
+    {
+      name: "releases a VirtualIP without Services",
+      vip: vipOf("10.0.0.1", undefined),
+      verdict: { type: "releasing" },
+    },
     {
       name: "releases a VirtualIP without Services that has an earlier version's finalizer",
       vip: vipOf("10.0.0.1", undefined, OLD),
-      verdict: { type: "released" },
+      verdict: { type: "releasing" },
     },
     {
       name: "releases a VirtualIP that an earlier version began to delete",
       vip: vipOf("10.0.0.1", web, { ...OLD, deleting: true }),
-      verdict: { type: "released" },
+      verdict: { type: "releasing" },
     },
     {
       name: "leaves a VirtualIP that waits for another controller's finalizer",

@@ -1,11 +1,11 @@
 /** Serves the status page as a controller does, with real watches on an in-memory API server. */
+
 import type { AddressInfo } from "node:net";
-import { LeaseTracker } from "../../../controller/leases/tracker.ts";
+import type { WatchEvent } from "../../../controller/watches.ts";
 import { createWatches } from "../../../controller/watches.ts";
-import { startPage } from "../../../controller/web-ui/server.ts";
+import { startWebUi } from "../../../controller/web-ui/server.ts";
 import type { WatchHandlers } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import { nodeOfLeaseKey } from "../../../lib/model/speaker-lease.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
@@ -42,36 +42,24 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
     ...silentLogger,
     info: (what: object) => "listens" in what && onListening(what.listens as AddressInfo),
   };
-  const nothing = () => undefined;
-  const handlers = { onService: nothing, onPool: nothing, onNamespace: nothing, onNode: nothing };
-  const renewals = new LeaseTracker();
   let skippedMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
-  const onLease = (key: string) =>
-    void renewals.observe(nodeOfLeaseKey(key) ?? "", watches.leases.get(key), clock.monotonicMs());
-  const onVip = (name: string) => page.onVip(name);
   const deps = { clock, random: systemRandom, log: silentLogger };
   const api = { ...fakeApiFor(lists), watch };
-  const watches = createWatches(
-    api,
-    "berth-system",
-    { ...handlers, onServiceCidr: nothing, onBgpPeer: nothing, onLease, onVip, onSynced },
-    deps,
-    true,
-  );
+  const onWatchEvent = (event: WatchEvent) => page.onWatchEvent(event);
+  const watches = createWatches(api, "berth-system", { onWatchEvent, onSynced }, deps, true);
   let silentMs = 0;
   const seen = () => {
     const renewTime = new Date(systemClock.wallMs() - silentMs).toISOString();
     const lease = { resourceVersion: "1", holder: "c/1", transitions: 0, renewTime };
     return { lease, changedMs: clock.monotonicMs() - silentMs };
   };
-  const page = startPage({
+  const page = startWebUi({
     ...deps,
     namespace: "berth-system",
     api,
     watches,
     observedLease: seen,
-    renewals,
     log,
     port: 0,
   });

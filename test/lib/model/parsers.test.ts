@@ -273,11 +273,11 @@ describe("conditions", () => {
 
   test.each([
     ["same status, new reason: the time stays", { status: "True", reason: "S" }, "2026-01-01T00:00:00Z"],
-    ["new status: the time moves", { status: "False", reason: "R" }, "NOW"],
+    ["new status: the time moves", { status: "False", reason: "R" }, "1970-01-01T00:00:00.000Z"],
   ] as const)("%s", (_, { status, reason }, time) => {
     const claim = { type: "A", status, reason, message: "m" };
     expect(isConditionUpToDate(old, claim)).toBe(false);
-    const stamped = stampCondition(old, claim, { nowText: "NOW", observedGeneration: 2 });
+    const stamped = stampCondition(old, claim, { wallMs: 0, observedGeneration: 2 });
     expect(stamped).toEqual({ ...claim, lastTransitionTime: time, observedGeneration: 2 });
     expect(isConditionUpToDate(withCondition(old, stamped), claim)).toBe(true);
   });
@@ -286,7 +286,7 @@ describe("conditions", () => {
     const stamped = stampCondition(
       old,
       { type: "C", status: "True", reason: "R", message: "" },
-      { nowText: "NOW", observedGeneration: undefined },
+      { wallMs: 0, observedGeneration: undefined },
     );
     expect(withCondition(old, stamped).map((condition) => condition.type)).toEqual(["A", "C"]);
     expect(findCondition(old, "C")).toBeUndefined();

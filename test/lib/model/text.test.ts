@@ -35,7 +35,7 @@ test.each([
 
 test("does not rewrite a condition whose message was truncated", () => {
   const claim: DesiredCondition = { type: "Ready", status: "False", reason: "Overlap", message: "é".repeat(40_000) };
-  const at = { nowText: "2026-11-01T00:00:00Z", observedGeneration: 1 };
+  const at = { wallMs: 0, observedGeneration: 1 };
   const written = stampCondition([], claim, at);
   const { message } = fields(conditionJson(written));
   expect(bytesOf(String(message))).toBe(MESSAGE_MAX_BYTES - 1);

@@ -1,6 +1,6 @@
 /** Tests that messages about very many items stay within the API server's size limits. See docs/troubleshooting.md. */
 import { expect, test } from "@jest/globals";
-import { eventJson } from "../../../../controller/events/limiter.ts";
+import { warningEvent } from "../../../../controller/events/warning.ts";
 import { createAllocations, setPools } from "../../../../controller/ipam/allocation/allocations.ts";
 import { activePools, type Pools, setPool } from "../../../../controller/ipam/pools/pools.ts";
 import { planPoolStatus } from "../../../../controller/pool-status/status.ts";
@@ -28,7 +28,7 @@ test("lists the first of 400 overlapping pools and counts the rest", () => {
   const pools = [...small, wide].reduce((all: Pools, pool) => setPool(all, pool.meta.name, pool), new Map());
   const ledger = createAllocations();
   setPools(ledger, activePools(pools));
-  const { apply } = planPoolStatus(must(pools.get("wide")), ledger, "2026-11-01T00:00:00Z");
+  const { apply } = planPoolStatus(must(pools.get("wide")), ledger, 0);
   const status = fields(fields(apply)["status"]);
   expect(STATUS && violations(STATUS, status)).toEqual([]);
   expect(conditionsOf(status)[0]).toMatchObject({ message: expect.stringMatching(/^10\.0\.0\.0-.*; and 384 more$/) });
@@ -77,8 +77,7 @@ test("bounds the message for a request of any length, identically on every contr
   scene.restart();
   await scene.settle();
   expect(scene.writes("services", from)).toBe(0);
-  const at = { name: "n", nowText: "2026-11-01T00:00:00.000Z", instance: "i" };
-  const notes = scene.warnings.map((warning) => fields(eventJson(warning, at))["note"]);
+  const notes = scene.warnings.map((warning) => fields(warningEvent("n", warning, 0, "i").body)["note"]);
   expect(notes).toHaveLength(2);
   expect(notes[0]).toBe(notes[1]);
   expect(Buffer.byteLength(`${notes[0]}`)).toBeLessThanOrEqual(1_024);

@@ -1,0 +1,24 @@
+/** The keys of the controller's work queue. */
+
+export type QueueKey =
+  /** One object. A Service's name is `namespace/name`. "bgp-vip" stands for the BGP part of a VirtualIP's status. */
+  | { readonly type: "service" | "vip" | "pool" | "bgp-peer" | "bgp-vip"; readonly name: string }
+  /** An address or quota may have become available, so retry the pending Services a few at a time. */
+  | { readonly type: "retry-next-pending" }
+  /** The pools or a namespace's labels changed, which can affect every pending Service. */
+  | { readonly type: "retry-all-pending" }
+  /** Find the objects that changed BGP reports affect. */
+  | { readonly type: "bgp-scan" }
+  /** Void the BGP reports in expired Leases. */
+  | { readonly type: "bgp-expiry" };
+
+/** The work queue de-duplicates by this text, and takes the namespaces in it in turn. */
+export function formatQueueKey({ type, name }: { readonly type: string; readonly name?: string }): string {
+  return name === undefined ? type : `${type}:${name}`;
+}
+
+/** `text` must be the result of `formatQueueKey` for a `Key`. */
+export function parseQueueKey<Key>(text: string): Key {
+  const colon = text.indexOf(":");
+  return (colon < 0 ? { type: text } : { type: text.slice(0, colon), name: text.slice(colon + 1) }) as Key;
+}
