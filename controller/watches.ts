@@ -3,6 +3,8 @@
 import type { Informer, InformerOptions, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
+import type { PeerWithStatus } from "../lib/model/bgp/peer.ts";
+import { parsePeerWithStatus } from "../lib/model/bgp/peer.ts";
 import type { Json } from "../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../lib/model/ip-pool.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
@@ -17,7 +19,6 @@ import {
   type SpeakerLease,
 } from "../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
-import { type PeerWithStatus, parsePeerWithStatus } from "./bgp/peer-status.ts";
 import { parseServiceWithRelevantAnnotations } from "./ipam/rules/relevant-annotations.ts";
 import { type LeaseSummary, parseLeaseSummary } from "./leases/summary.ts";
 import { LeaseTracker } from "./leases/tracker.ts";

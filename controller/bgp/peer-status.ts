@@ -1,5 +1,6 @@
 /** Derives the status of a BGPPeer from the speakers' reports. */
-import { type BGPPeer, parseBGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
+import type { NodeSession, PeerWithStatus } from "../../lib/model/bgp/peer.ts";
+import { type BGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
 import {
   conditionJson,
@@ -7,15 +8,7 @@ import {
   isConditionUpToDate,
   stampCondition,
 } from "../../lib/model/conditions.ts";
-import {
-  asInteger,
-  asText,
-  fields,
-  items,
-  type Json,
-  type JsonObject,
-  nullBlockWarning,
-} from "../../lib/model/decode.ts";
+import { type JsonObject, nullBlockWarning } from "../../lib/model/decode.ts";
 import { joinWithLimit, NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
 import type { Speaker } from "./reports.ts";
 import type { ResetFailure } from "./resets.ts";
@@ -25,51 +18,6 @@ const DOWN_SESSIONS_MAX = 32;
 const FIELD_MAX_BYTES = 64;
 const MAX_PROBLEMS_PER_MESSAGE = 3;
 const MAX_NODES_PER_PROBLEM = 4;
-
-type NodeSession = {
-  readonly node: string;
-  readonly address: string;
-  readonly reason: string;
-  readonly message: string;
-};
-
-/** A BGPPeer with the parts of its status that speakers do not need. */
-export interface PeerWithStatus extends BGPPeer {
-  readonly status: {
-    readonly observedGeneration: number;
-    readonly addresses: string;
-    /** Established and total, as in "2/3". */
-    readonly sessions: string;
-    /** The same for BFD; "" if the BGPPeer does not use it. */
-    readonly bfd: string;
-    readonly downSessions: readonly NodeSession[];
-  };
-}
-
-export function parsePeerWithStatus(raw: Json): PeerWithStatus | undefined {
-  const peer = parseBGPPeer(raw);
-  const status = fields(fields(raw)["status"]);
-  const text = (value: Json | undefined) => asText(value) ?? "";
-  return (
-    peer && {
-      ...peer,
-      status: {
-        observedGeneration: asInteger(status["observedGeneration"]) ?? -1,
-        addresses: text(status["addresses"]),
-        sessions: text(status["sessions"]),
-        bfd: text(status["bfd"]),
-        downSessions: items(status["downSessions"])
-          .map(fields)
-          .map(({ node, address, reason, message }) => ({
-            node: text(node),
-            address: text(address),
-            reason: text(reason),
-            message: text(message),
-          })),
-      },
-    }
-  );
-}
 
 export interface PeerStatusPlan {
   /** For a merge patch. Undefined if the status is up to date. */

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
-import { parsePeerWithStatus } from "../../controller/bgp/peer-status.ts";
+import { parsePeerWithStatus } from "../../lib/model/bgp/peer.ts";
 import { fields } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";

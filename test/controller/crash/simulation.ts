@@ -5,7 +5,6 @@
  */
 
 import { setImmediate as settled } from "node:timers/promises";
-import { parsePeerWithStatus } from "../../../controller/bgp/peer-status.ts";
 import { Controller } from "../../../controller/controller.ts";
 import type { Warning } from "../../../controller/events/warning.ts";
 import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/rules/relevant-annotations.ts";
@@ -16,6 +15,7 @@ import type { WatchEvent } from "../../../controller/watches.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { WorkQueue } from "../../../lib/kube/workqueue.ts";
+import { parsePeerWithStatus } from "../../../lib/model/bgp/peer.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";

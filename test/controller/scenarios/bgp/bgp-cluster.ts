@@ -1,6 +1,8 @@
 /** A test cluster with BGPPeers, and with speakers that renew their Leases and report about BGP in them. */
-import { type PeerWithStatus, parsePeerWithStatus } from "../../../../controller/bgp/peer-status.ts";
+
 import { parseAddressSet } from "../../../../lib/model/bgp/address-set.ts";
+import type { PeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
+import { parsePeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
 import { BGP_ANNOTATION, type SessionReport, serializeBgpReport } from "../../../../lib/model/bgp/report.ts";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { must } from "../../objects.ts";

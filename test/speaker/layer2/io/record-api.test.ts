@@ -127,7 +127,11 @@ test("applies each condition separately, with its type's field manager and the o
   const { api, calls } = scripted({});
   const condition = { type: "Announced", status: "True", reason: "Announced", message: "m" } as const;
   const { conditions } = vip();
-  await writeCondition(api, { type: "condition", name: "10.0.0.100", uid: "uid", condition, conditions }, Date.parse(NOW));
+  await writeCondition(
+    api,
+    { type: "condition", name: "10.0.0.100", uid: "uid", condition, conditions },
+    Date.parse(NOW),
+  );
   expect(calls).toEqual([
     {
       verb: "patch apply",
