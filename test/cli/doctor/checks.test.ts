@@ -166,7 +166,7 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
     [],
   ],
 ])("%s", async (_, lists, environment, expected) => {
-  const found = await faults(lists, around);
+  const found = await faults(lists, environment);
   expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 

@@ -47,7 +47,7 @@ test("status: lists problems first, each with a remedy", async () => {
   const lists = {
     ...HEALTHY_CLUSTER,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("large", ["fd00::/64"])],
-    services: [service("web", { lines: ["PoolExhausted", "full"] }), service("new")],
+    services: [service("web", { told: ["PoolExhausted", "full"] }), service("new")],
     nodes: [node("n1"), node("n2"), node("n3")],
     leases: [speaker("n1"), speaker("n2", 300_000), controller(300_000)],
   };
@@ -73,7 +73,7 @@ test("status: leaves no cell empty for an address that was never announced", asy
 });
 
 describe("status: a pending Service without a class or Berth's condition", () => {
-  const assigned = { ip: "10.0.0.10", lines: ["Assigned", ""] } as const;
+  const assigned = { ip: "10.0.0.10", told: ["Assigned", ""] } as const;
   const spec = { loadBalancerClass: "berth.dev/l2" };
   const problemsBeside = async (...others: readonly Json[]) => {
     const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, services: [service("theirs"), ...others] }, "theirs");

@@ -146,7 +146,7 @@ test("renumber: moves Services that are outside the pool, unless they request th
   const named = service("named", {
     ip: "10.0.0.11",
     annotations: { "berth.dev/ips": "10.0.0.11" },
-    printed: ["Assigned", ""],
+    told: ["Assigned", ""],
   });
   const changes = {
     ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])],
@@ -196,7 +196,7 @@ test.each<readonly [string, ServiceParts]>([
   ["another address", { annotations: { "berth.dev/ips": "10.0.0.11" } }],
   ["another address in spec.loadBalancerIP", { spec: { loadBalancerIP: "10.0.0.11" } }],
   ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
-  ["another pool", { annotations: { "berth.dev/pool": "wan" }, printed: ["RequestNotMet", ""] }],
+  ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
 ])("pin: skips and reports a Service that requests %s", async (_, parts) => {
   const { session, written, printed, print } = createSession({
     services: [service("web", { ip: "10.0.0.10", ...parts })],
