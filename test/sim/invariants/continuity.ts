@@ -113,8 +113,8 @@ export class ContinuityChecker {
       if (isBroken || isUnresolved) this.#brokenMs.set(network, now);
     }
     this.#restoredMs = Math.max(this.#restoredMs, this.#context.restoredMs());
-    const isUnread = [...this.#context.processes.keys()].some((node) => !this.#context.reachesApi(node));
-    if (isUnread && now - this.#restoredMs < RESTORE_SETTLE_MS) this.#restoredMs = now;
+    if (now - this.#restoredMs >= RESTORE_SETTLE_MS) return;
+    if (this.#context.processes.keys().some((node) => !this.#context.reachesApi(node))) this.#restoredMs = now;
   }
 
   /** Called for each address with the nodes that announce it. */

@@ -2,7 +2,6 @@
 import type { SimApi } from "../world/api.ts";
 import type { SimNetwork } from "../world/network.ts";
 import type { SimProcess } from "../world/process.ts";
-import { faultSignature } from "./fault-signature.ts";
 
 /** No caller looks further back than this. */
 const CHANGES_KEPT_MS = 60_000;
@@ -44,7 +43,7 @@ export class FaultHistory {
   /** Nodes that have had an active speaker. Until then a missing speaker is not a fault. */
   readonly #hadSpeaker = new Set<string>();
   /** The last fault signature, and the times at which it changed. Bounded by CHANGES_KEPT_MS. */
-  #signature = "";
+  #signature: readonly number[] = [];
   #changedMs: readonly number[] = [];
   readonly #simulation: SimulationView;
 
@@ -65,7 +64,7 @@ export class FaultHistory {
   /** Simultaneous changes, such as those of a power loss, count as one. */
   #noteChange(now: number): void {
     const signature = faultSignature(this.#simulation);
-    if (signature === this.#signature) return;
+    if (signature.every((value, index) => value === this.#signature[index])) return;
     this.#signature = signature;
     this.#changedMs = [...this.#changedMs.filter((atMs) => atMs > now - CHANGES_KEPT_MS), now];
   }
@@ -131,4 +130,25 @@ export class FaultHistory {
     this.faultMs = Math.max(this.faultMs, atMs);
     this.brokenMs = Math.max(this.brokenMs, atMs);
   }
+}
+
+/** Numbers of which at least one changes with every fault, repair or operator change. */
+function faultSignature({ api, networks, processes }: SimulationView): readonly number[] {
+  let running = 0;
+  let frozen = 0;
+  for (const all of processes.values()) {
+    running += all.length;
+    for (const process of all) frozen += Number(process.frozen);
+  }
+  const { up, cutOff, away, slowMs, laggingMs, restoredMs, store } = api;
+  // Nodes and endpoints are changed by operators, and by the node controller when a kubelet stops reporting.
+  const signature = [Number(up), cutOff.size, away.size, slowMs, laggingMs, restoredMs, store.externalChanges];
+  signature.push(running, frozen);
+  for (const network of networks) {
+    const { unplugged, sides, off, mute, deaf, blocked, unanswered, replyDelaysMs } = network;
+    signature.push(unplugged.size, sides.size, off.size, mute.size, deaf.size, blocked.size, unanswered.size);
+    signature.push(replyDelaysMs.size, network.loss, network.delayMsMax);
+    signature.push(Number(network.hasGateway), Number(network.isolated));
+  }
+  return signature;
 }

@@ -8,6 +8,7 @@ import type { SimHost } from "../world/host.ts";
 import type { SimNetwork } from "../world/network.ts";
 import { segmentOf } from "../world/objects.ts";
 import type { SimProcess } from "../world/process.ts";
+import type { SimWorker } from "../world/worker.ts";
 import { ContinuityChecker } from "./continuity.ts";
 import { FaultHistory } from "./fault-history.ts";
 import { FlapChecker } from "./flaps.ts";
@@ -43,6 +44,8 @@ export class Invariants {
   #oneWayAtMs = Number.NEGATIVE_INFINITY;
   /** When each wrong cache entry became wrong, by host and address. */
   readonly #wrongSince = new Map<string, number>();
+  /** What the last check saw of each address. Bounded by the number of addresses. */
+  readonly #lastChecked = new Map<string, { readonly vip: VirtualIP; readonly worker: SimWorker | undefined }>();
   readonly #api: SimApi;
   readonly #networks: readonly SimNetwork[];
   readonly #limits: Limits;
@@ -125,6 +128,7 @@ export class Invariants {
     this.#history.update();
     this.#continuity.update();
     for (const vip of this.#api.vips.values()) {
+      if (this.#isSteady(vip)) continue;
       const nodes = this.announcingNodes(vip.address);
       this.#continuity.checkAddress(vip, nodes);
       this.#noteGap(vip.address, nodes.length > 0);
@@ -132,6 +136,28 @@ export class Invariants {
       this.liveness.checkAddress(vip, nodes);
       this.#flaps.checkAddress(vip, nodes);
     }
+  }
+
+  /**
+   * Whether the object is unchanged since the last check, and the same single worker announces it. That is true of most
+   * addresses after most events, and no checker would then record or report anything.
+   */
+  #isSteady(vip: VirtualIP): boolean {
+    const worker = this.#soleAnnouncer(vip.address);
+    const last = this.#lastChecked.get(vip.address);
+    if (last?.vip === vip && last.worker === worker) return worker !== undefined;
+    this.#lastChecked.set(vip.address, { vip, worker });
+    return false;
+  }
+
+  #soleAnnouncer(address: string): SimWorker | undefined {
+    let found: SimWorker | undefined;
+    for (const worker of this.#networkFor(address).workers) {
+      if (!worker.isAnnouncing(address)) continue;
+      if (found !== undefined) return undefined;
+      found = worker;
+    }
+    return found;
   }
 
   /** Called after quiet events, because a frame or a worker's timer may end an overlap. */

@@ -122,9 +122,9 @@ export class SimNetwork {
 
   /** Whether a frame gets from one node, client or router to another. */
   reaches(from: string, to: string): boolean {
-    if (this.unplugged.size + this.sides.size === 0 && !this.isOneWay) return true;
-    if (this.unplugged.has(from) || this.unplugged.has(to)) return false;
-    if ((this.sides.get(from) ?? 0) !== (this.sides.get(to) ?? 0)) return false;
+    if (this.unplugged.size > 0 && (this.unplugged.has(from) || this.unplugged.has(to))) return false;
+    if (this.sides.size > 0 && (this.sides.get(from) ?? 0) !== (this.sides.get(to) ?? 0)) return false;
+    if (!this.isOneWay) return true;
     if (this.isolated && this.nodes.includes(from) && this.nodes.includes(to)) return false;
     return !this.mute.has(from) && !this.deaf.has(to) && !this.blocked.has(`${from}>${to}`);
   }

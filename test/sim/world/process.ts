@@ -215,7 +215,8 @@ export class SimProcess {
     const { now } = timeline;
     const before = this.state;
     const inputs = this.#inbox.splice(0);
-    const mutated = inputs.flatMap((input) => mutation.input?.(input, this.node) ?? input);
+    const { input: mutate } = mutation;
+    const mutated = mutate === undefined ? inputs : inputs.flatMap((input) => mutate(input, this.node));
     const { state, effects, wakeAt } = stepSpeaker(before, mutated, now);
     this.state = state;
     for (const message of checkAnnounceStarts(before, state, effects, this.worker.received, now))

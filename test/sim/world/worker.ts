@@ -39,7 +39,8 @@ export class SimWorker {
   #peers: ReadonlySet<string> = new Set();
   readonly #table = new AddressTable();
   readonly #conflicts = new ConflictMonitor(this.#table, (message) => this.#options.post(message));
-  #held: ReadonlySet<string> = new Set();
+  /** The segment of each held address. A cache of the table, because the invariants look it up after every event. */
+  readonly #held = new Map<string, SimNetwork | undefined>();
   readonly #announcements = new ObservedAnnouncements(new Counters());
   #sentTable = new Set<string>();
   /** Every address that was ever in the table. The `neverWithdraws` mutation keeps replying for them. */
@@ -73,10 +74,9 @@ export class SimWorker {
   }
 
   isAnnouncing(address: string): boolean {
-    const isKept = this.#options.mutation.neverWithdraws === true && this.#everHeld.has(address);
-    if (!this.isRunning || !(isKept || this.#held.has(address))) return false;
-    const network = this.#options.networks.get(interfaceFor(address));
-    return network !== undefined && !network.unplugged.has(this.node) && !network.isUnanswered(this.node, address);
+    const network = this.#held.get(address);
+    if (network === undefined || !this.isRunning) return false;
+    return !network.unplugged.has(this.node) && !network.isUnanswered(this.node, address);
   }
 
   kill(): void {
@@ -145,9 +145,13 @@ export class SimWorker {
     if (message !== undefined) this.#handleMessage(message);
   }
 
-  /** Caches the held addresses, because they are looked up after every event. */
   #refreshHeld(): void {
-    this.#held = new Set([...this.#everHeld].filter((address) => this.#table.isHeld(address, interfaceFor(address))));
+    const { networks, mutation } = this.#options;
+    for (const address of this.#everHeld) {
+      const iface = interfaceFor(address);
+      if (mutation.neverWithdraws || this.#table.isHeld(address, iface)) this.#held.set(address, networks.get(iface));
+      else this.#held.delete(address);
+    }
   }
 
   /** Cancels the announcement rounds of addresses that are no longer held. */
