@@ -1,7 +1,4 @@
-/**
- * The interface through which Berth calls the API server. lib/kube/client.ts implements it, and tests supply a scripted
- * fake.
- */
+/** The interface through which Berth calls the API server. lib/kube/client.ts implements it, and tests supply fakes. */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
 

@@ -8,20 +8,30 @@ import { parseIp, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
+import { parseMeta } from "../../lib/model/decode.ts";
+import { clientOf } from "../lib/kube/memory-api.ts";
 
 /** Objects keyed by the last segment of their list's URL path. */
 export type Lists = Readonly<Record<string, readonly Json[]>>;
 
-/** A fake API client that serves these lists and returns an error for anything else. */
+/** Returns the list or the single object that the path names. Namespaces and selectors are ignored. */
+export function lookUp(lists: Lists, path: string): Json | undefined {
+  const [resource = "", name = ""] = path.split("/").slice(-2);
+  const list = lists[name];
+  return list === undefined ? lists[resource]?.find((object) => parseMeta(object)?.name === name) : { items: list };
+}
+
+/**
+ * A read-only client for these lists. Unlike MemoryApi, it serves the objects as they are at each request, with their
+ * status and any renewal time that follows the clock.
+ */
 export function fakeApiFor(lists: Lists): KubeApi {
-  const get = async (path: string): Promise<Json> => {
-    const found = lists[path.slice(path.lastIndexOf("/") + 1)];
+  return clientOf(async (verb, path) => {
+    if (verb !== "get") throw new Error("the command only reads");
+    const found = lookUp(lists, path);
     if (found === undefined) throw new KubeError("not-found", "404 page not found", { status: 404 });
-    return { items: [...found] };
-  };
-  const never = () => Promise.reject(new Error("the command only reads"));
-  const watch = () => ({ close: () => undefined });
-  return { get, create: never, replace: never, patch: never, delete: never, watch, closeConnections: () => undefined };
+    return found;
+  });
 }
 
 export const noSleep = async (): Promise<void> => undefined;

@@ -1,4 +1,5 @@
 /** Runs the bundled CLI against a fake API server. */
+
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerOptions } from "node:https";
@@ -6,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fields } from "../../lib/model/decode.ts";
+import { parseMeta } from "../../lib/model/decode.ts";
 import { buildCli } from "../../scripts/image/cli.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
 import type { Lists } from "./fixtures.ts";
+import { lookUp } from "./fixtures.ts";
 
 export interface CliResult {
   readonly code: number | null;
@@ -46,13 +48,13 @@ export class CliRunner {
     const { user = "eve", refused = [], delayMs = 0 } = behaviour;
     const server = await startFakeServer(async ({ url, method }, response) => {
       if (delayMs > 0) await sleep(delayMs);
-      const [resource = "", object = ""] = new URL(url, "http://server").pathname.split("/").slice(-2);
-      const found = lists[resource]?.find((one) => fields(fields(one)["metadata"])["name"] === object);
+      const { pathname } = new URL(url, "http://server");
+      const found = lookUp(lists, pathname);
       if (refused.includes(method)) {
-        const message = `${found === undefined ? object : resource} is forbidden: User "${user}" cannot do that`;
+        const resource = pathname.split("/").at(parseMeta(found ?? null) === undefined ? -1 : -2);
+        const message = `${resource} is forbidden: User "${user}" cannot do that`;
         json(response, 403, { message, code: 403, reason: "Forbidden" });
-      } else if (lists[object] !== undefined) json(response, 200, { items: lists[object] });
-      else json(response, found === undefined ? 404 : 200, found ?? { message: "404 page not found", code: 404 });
+      } else json(response, found === undefined ? 404 : 200, found ?? { message: "404 page not found", code: 404 });
     }, behaviour.tls);
     this.#servers.push(server);
     this.write(name, server.config().exportConfig());

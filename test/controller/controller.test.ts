@@ -1,4 +1,5 @@
 /** Tests which API calls the controller's I/O layer makes, and when. */
+
 import { setImmediate as settled } from "node:timers/promises";
 import { describe, expect, test } from "@jest/globals";
 import { Controller } from "../../controller/controller.ts";
@@ -13,26 +14,18 @@ import type { Service } from "../../lib/model/service.ts";
 import { parseRenewal } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
+import { clientOf } from "../lib/kube/memory-api.ts";
 import { assigned, noCache, poolOf, serviceOf, vipOf } from "./objects.ts";
 
 type Answer = (verb: string, path: string, body: Json | undefined) => Json;
 
 /** A fake client that responds immediately from a function and records every call. */
-function scripted(answer: Answer): { api: KubeApi; calls: string[] } {
+function respondingWith(answer: Answer): { api: KubeApi; calls: string[] } {
   const calls: string[] = [];
-  const send = async (verb: string, path: string, body?: Json): Promise<Json> => {
+  const api = clientOf(async (verb, path, body) => {
     calls.push(`${verb} ${path}`);
     return answer(verb, path, body);
-  };
-  const api: KubeApi = {
-    get: (path) => send("get", path),
-    create: (path, body) => send("create", path, body),
-    replace: (path, body) => send("replace", path, body),
-    patch: (path, _type, body) => send("patch", path, body),
-    delete: (path, body) => send("delete", path, body),
-    watch: () => ({ close: () => {} }),
-    closeConnections: () => {},
-  };
+  });
   return { api, calls };
 }
 
@@ -58,7 +51,7 @@ describe("holder checker", () => {
     answer: Answer,
     times: readonly number[],
   ): Promise<{ found: readonly string[]; calls: readonly string[] }> {
-    const { api, calls } = scripted(answer);
+    const { api, calls } = respondingWith(answer);
     const holders = checker(api);
     const found: string[] = [];
     for (const at of times) {
@@ -109,7 +102,7 @@ describe("holder checker", () => {
   });
 
   test("draws no conclusion from a failed read, and retries it", async () => {
-    const { api, calls } = scripted(() => {
+    const { api, calls } = respondingWith(() => {
       throw new KubeError("api-timeout", "no answer");
     });
     const holders = checker(api);
@@ -122,7 +115,7 @@ describe("holder checker", () => {
 
 describe("controller", () => {
   function build(services: readonly Service[], vips: readonly VirtualIP[], answer: Answer = () => ({})) {
-    const { api, calls } = scripted(answer);
+    const { api, calls } = respondingWith(answer);
     const queue: string[] = [];
     const clock = { ms: 10_000, monotonicMs: () => clock.ms, wallMs: () => 0 };
     const leader = { leads: true };
@@ -244,7 +237,7 @@ describe("controller", () => {
 });
 
 test("carries on when a warning event cannot be written", async () => {
-  const { api, calls } = scripted(() => {
+  const { api, calls } = respondingWith(() => {
     throw new KubeError("api-refused", "the namespace is being terminated", { status: 403 });
   });
   const warn = createWarningSender({
@@ -269,7 +262,7 @@ test("carries on when a warning event cannot be written", async () => {
 
 test("adds a repeated warning to the existing event, even from another process", async () => {
   const events = new Map<string, Json>();
-  const { api, calls } = scripted((verb, path, body) => {
+  const { api, calls } = respondingWith((verb, path, body) => {
     const name = asText(fields(fields(body)["metadata"])["name"]) ?? path.slice(path.lastIndexOf("/") + 1);
     const found = events.get(name);
     if (verb === "create" && found !== undefined) throw new KubeError("conflict", "it exists", { status: 409 });

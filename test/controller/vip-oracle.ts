@@ -7,8 +7,8 @@ import { parseRange, rangeContains } from "../../lib/address/range.ts";
 import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../../lib/model/service.ts";
 import { parseVirtualIP, usedByText, type VirtualIP, type VirtualIPService } from "../../lib/model/virtual-ip.ts";
+import type { MemoryApi } from "../lib/kube/memory-api.ts";
 import { must } from "./objects.ts";
-import type { ScriptedApi } from "./scripted-api.ts";
 
 /** Matches Berth's record of one address in a Service's condition. */
 const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?$/;
@@ -82,7 +82,7 @@ function isIn(ranges: readonly string[], address: string): boolean {
 }
 
 /** Returns one line for each incorrect value in a VirtualIP. A settled cluster has none. */
-export function findVipErrors(api: ScriptedApi): readonly string[] {
+export function findVipErrors(api: MemoryApi): readonly string[] {
   const pools = api.list("ippools").map((raw) => must(parseIPPool(raw)));
   const services = new Map(
     api.list("services").map((raw) => {

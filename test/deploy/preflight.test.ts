@@ -1,4 +1,5 @@
 /** The startup checks of both programs, against an API server that serves the RBAC rules and CRDs of the manifest. */
+
 import { describe, expect, test } from "@jest/globals";
 import { controllerPreflight } from "../../controller/preflight.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
@@ -7,7 +8,7 @@ import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { IP_POOL_CRD, VIRTUAL_IP_CRD } from "../../lib/preflight/crds.ts";
 import { type PreflightOptions, speakerPreflight, takeOverProblem } from "../../speaker/lifecycle/preflight.ts";
 import { readCrd, readDocuments, schemaOf, schemaPaths } from "../crds/schema.ts";
-import { FakeApi } from "../lib/kube/fakes.ts";
+import { clientOf } from "../lib/kube/memory-api.ts";
 
 const namespace = "berth-system";
 const DISCOVERY = "/apis/berth.dev/v1alpha1";
@@ -39,9 +40,9 @@ function apiFor(role: string, { denied, responses }: Faults): KubeApi {
     if (typeof response === "number") throw errorFromStatus(response, undefined);
     return response;
   };
-  const create = async (_: string, review: Json): Promise<Json> => {
+  const review = async (request: Json): Promise<Json> => {
     const { group, resource, subresource, verb, namespace } = fields(
-      fields(fields(review)["spec"])["resourceAttributes"],
+      fields(fields(request)["spec"])["resourceAttributes"],
     );
     const name = subresource === "" ? resource : `${resource}/${subresource}`;
     const roles = RBAC.filter(
@@ -53,7 +54,7 @@ function apiFor(role: string, { denied, responses }: Faults): KubeApi {
       .some(({ apiGroups, resources, verbs }) => has(apiGroups, group) && has(resources, name) && has(verbs, verb));
     return { status: { allowed: isGranted && denied !== `${verb} ${name}` } };
   };
-  return Object.assign(new FakeApi(), { get, create });
+  return clientOf((verb, path, body = null) => (verb === "get" ? get(path) : review(body)));
 }
 
 const controller = (faults: Faults) => controllerPreflight(apiFor("berth-controller", faults), namespace);

@@ -6,10 +6,11 @@
  *
  *     node api.ts '{"port": …, "objects": {…}}'
  */
+
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { Json } from "../../../lib/model/decode.ts";
+import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { NEXT_INSTANCE_ANNOTATION, PREVIOUS_INSTANCE_ANNOTATION } from "../../../lib/model/speaker-lease.ts";
-import { applyOperation, type Operation, type Tree } from "../../lib/kube/lease-server.ts";
+import { applyJsonPatch } from "../../lib/kube/memory-api.ts";
 import { type ClusterOptions, clusterObjects, PEER_LEASE } from "./cluster.ts";
 
 const RENEW_MS = 3_000;
@@ -17,22 +18,22 @@ const BOOKMARK_MS = 30_000;
 
 const { port, ...cluster } = JSON.parse(process.argv[2] ?? "") as ClusterOptions & { readonly port: number };
 /** Objects by collection path and name. */
-const objects = new Map<string, Map<string, Tree>>();
+const objects = new Map<string, Map<string, JsonObject>>();
 const watches = new Map<string, Set<ServerResponse>>();
 let version = 1;
 
 for (const [collection, list] of Object.entries(clusterObjects(cluster))) {
   objects.set(collection, new Map());
-  for (const object of list) store(collection, object as Tree);
+  for (const object of list) store(collection, object as JsonObject);
 }
 
-function metaOf(object: Tree): Tree {
-  return object["metadata"] as Tree;
+function metaOf(object: JsonObject): JsonObject {
+  return object["metadata"] as JsonObject;
 }
 
-function store(collection: string, object: Tree): Tree {
+function store(collection: string, object: JsonObject): JsonObject {
   version += 1;
-  const stored: Tree = { ...object, metadata: { ...metaOf(object), resourceVersion: String(version) } };
+  const stored: JsonObject = { ...object, metadata: { ...metaOf(object), resourceVersion: String(version) } };
   const name = String(metaOf(object)["name"]);
   const type = objects.get(collection)?.has(name) ? "MODIFIED" : "ADDED";
   objects.get(collection)?.set(name, stored);
@@ -56,7 +57,7 @@ function respond(request: IncomingMessage, response: ServerResponse, body: strin
 }
 
 /** Stores the changed object. A failed `test` operation rejects the patch. */
-function change(response: ServerResponse, collection: string, make: () => Tree): void {
+function change(response: ServerResponse, collection: string, make: () => JsonObject): void {
   try {
     send(response, 200, store(collection, make()));
   } catch (thrown) {
@@ -65,25 +66,21 @@ function change(response: ServerResponse, collection: string, make: () => Tree):
 }
 
 /** Applies a JSON patch, or the conditions of a server-side apply. */
-function patched(found: Tree, contentType: string, body: string): Tree {
-  const object = structuredClone(found) as Tree;
-  if (contentType === "application/json-patch+json") {
-    for (const operation of JSON.parse(body) as Operation[]) applyOperation(object, operation);
-    return handedOver(object);
-  }
-  const status = (object["status"] ?? {}) as Tree;
-  const applied = ((JSON.parse(body) as Tree)["status"] as Tree)["conditions"] as Tree[];
+function patched(object: JsonObject, contentType: string, body: string): JsonObject {
+  if (contentType === "application/json-patch+json") return handedOver(applyJsonPatch(object, JSON.parse(body)));
+  const status = (object["status"] ?? {}) as JsonObject;
+  const applied = ((JSON.parse(body) as JsonObject)["status"] as JsonObject)["conditions"] as JsonObject[];
   const types = new Set(applied.map((one) => one["type"]));
-  const kept = ((status["conditions"] ?? []) as Tree[]).filter((one) => !types.has(one["type"]));
+  const kept = ((status["conditions"] ?? []) as JsonObject[]).filter((one) => !types.has(one["type"]));
   return { ...object, status: { ...status, conditions: [...kept, ...applied] } };
 }
 
 /** The previous speaker hands its Lease to the one that is waiting for it. */
-function handedOver(object: Tree): Tree {
-  const annotations = metaOf(object)["annotations"] as Tree | undefined;
+function handedOver(object: JsonObject): JsonObject {
+  const annotations = metaOf(object)["annotations"] as JsonObject | undefined;
   const next = annotations?.[NEXT_INSTANCE_ANNOTATION];
   if (annotations === undefined || next === undefined) return object;
-  const spec = object["spec"] as Tree;
+  const spec = object["spec"] as JsonObject;
   const { [NEXT_INSTANCE_ANNOTATION]: _next, ...kept } = annotations;
   const marked = { ...kept, [PREVIOUS_INSTANCE_ANNOTATION]: spec["holderIdentity"] };
   return {
@@ -127,7 +124,7 @@ setInterval(() => {
   const [collection, name] = PEER_LEASE;
   const lease = objects.get(collection)?.get(name);
   if (lease === undefined) return;
-  const spec = lease["spec"] as Tree;
+  const spec = lease["spec"] as JsonObject;
   store(collection, { ...lease, spec: { ...spec, renewTime: new Date().toISOString().replace("Z", "000Z") } });
 }, RENEW_MS);
 

@@ -3,9 +3,9 @@
  * fakes. The measured work includes metrics, logging and serialising the messages to the worker. It excludes parsing
  * the watches' JSON, and the worker's own work.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { serialize } from "node:v8";
-import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { createLogger } from "../../../lib/runtime/log.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
@@ -15,6 +15,7 @@ import { rendezvousWeight } from "../../../speaker/layer2/candidates/rendezvous.
 import { Layer2Speaker } from "../../../speaker/layer2/io/layer2-speaker.ts";
 import type { SpeakerInput } from "../../../speaker/layer2/node/state.ts";
 import type { FromWorker, ToWorker } from "../../../speaker/layer2/worker/messages.ts";
+import { clientOf } from "../../lib/kube/memory-api.ts";
 import { link, macOf, nodeObject, serviceAddress, speakerLease, virtualIP } from "../../sim/world/objects.ts";
 
 export interface Shape {
@@ -33,11 +34,7 @@ export interface Shape {
 export const OWN_NODE = "n1";
 export const worker = (message: FromWorker): SpeakerInput => ({ type: "worker", message });
 const selector = (key: string, value: string) => ({ matchLabels: { [key]: value }, matchExpressions: [] });
-const neverResponds = () => new Promise<never>(() => {});
-const SILENT_API: KubeApi = {
-  ...{ get: neverResponds, create: neverResponds, replace: neverResponds, patch: neverResponds, delete: neverResponds },
-  ...{ watch: () => ({ close: () => {} }), closeConnections: () => {} },
-};
+const SILENT_API = clientOf(() => new Promise(() => {}));
 
 /** Besides the shared segment, each node has a subnet of its own for pods. */
 function interfacesOf(node: string): readonly InterfaceInfo[] {

@@ -4,7 +4,7 @@ import type { Session } from "../../../cli/connect/session.ts";
 import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../../cli/write/commands.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
-import { asObject, fields, type Json } from "../../../lib/model/decode.ts";
+import { fields, type Json } from "../../../lib/model/decode.ts";
 import {
   fakeApiFor,
   HEALTHY_CLUSTER,
@@ -32,15 +32,10 @@ function createSession(
     react(lists, path);
     return body;
   };
-  const get: KubeApi["get"] = async (path) => {
-    const [resource = "", name = ""] = path.split("/").slice(-2);
-    const one = lists[resource]?.find((object) => fields(fields(object)["metadata"])["name"] === name);
-    return asObject(one) ?? fakeApiFor(lists).get(path);
-  };
   const forward = () => Promise.reject(new Error("nothing is forwarded"));
   const session: WriteSession = {
     dryRun: "none",
-    api: { ...fakeApiFor(lists), get, patch },
+    api: { ...fakeApiFor(lists), patch },
     namespace: "default",
     forward,
     sleep: async () => undefined,

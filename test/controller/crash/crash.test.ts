@@ -8,9 +8,9 @@ import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import { MemoryApi, type StoredEvent } from "../../lib/kube/memory-api.ts";
 import { IS_FULL } from "../../scale.ts";
 import { must } from "../objects.ts";
-import { ScriptedApi, type StoredEvent } from "../scripted-api.ts";
 import { findVipErrors } from "../vip-oracle.ts";
 import { pick, randomBelow } from "./random-choice.ts";
 import { ControllerProcess } from "./simulation.ts";
@@ -24,7 +24,7 @@ const TOGGLE_EVENTS = 40;
 const SETTLE_STEPS_MAX = 20_000;
 
 interface World {
-  readonly api: ScriptedApi;
+  readonly api: MemoryApi;
   readonly random: Random;
   /**
    * True if only one controller acts at a time, as the leader Lease ensures. Otherwise two sometimes both act as
@@ -43,7 +43,7 @@ interface World {
 }
 
 function createWorld(seed: number): World {
-  const api = new ScriptedApi();
+  const api = new MemoryApi();
   const body = { metadata: { name: "first" }, spec: { addresses: POOL } };
   api.call({ verb: "create", path: "/apis/berth.dev/v1alpha1/ippools", body });
   api.call({ verb: "create", path: "/api/v1/nodes", body: { metadata: { name: "n1" } } });

@@ -1,7 +1,7 @@
 /** Faults that a test can inject at any write of the controller. */
 import { setImmediate as settled } from "node:timers/promises";
+import type { Snapshot } from "../../lib/kube/memory-api.ts";
 import type { TestCluster } from "../scenarios/test-cluster.ts";
-import type { Snapshot } from "../scripted-api.ts";
 
 /** The state of the scenario when the write is about to be sent. */
 export interface FaultContext {

@@ -26,7 +26,7 @@ import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
-import { clientOf, type ScriptedApi } from "../scripted-api.ts";
+import { clientOf, type MemoryApi } from "../../lib/kube/memory-api.ts";
 
 interface PendingCall {
   readonly verb: string;
@@ -61,7 +61,7 @@ export class ControllerProcess {
   onCall: ((verb: string, path: string, body: Json | undefined) => void) | undefined;
   leader = true;
   dead = false;
-  readonly #api: ScriptedApi;
+  readonly #api: MemoryApi;
   readonly #now: () => number;
   readonly #random: Random;
   readonly #queue = new WorkQueue();
@@ -75,7 +75,7 @@ export class ControllerProcess {
    * `asOf` is the first API server event that the caches lack. The watches have yet to deliver it and all later ones.
    */
   constructor(
-    api: ScriptedApi,
+    api: MemoryApi,
     now: () => number,
     random: Random,
     warn: (warning: Warning) => void = () => {},
@@ -316,12 +316,12 @@ function applied(call: PendingCall): () => void {
   }
 }
 
-function listed(api: ScriptedApi, resource: string): ReadonlyMap<string, Json> {
+function listed(api: MemoryApi, resource: string): ReadonlyMap<string, Json> {
   return new Map(api.list(resource).map((raw) => [keyOf(raw), raw]));
 }
 
 /** Returns the objects as they were before event number `before`. */
-function replayed(api: ScriptedApi, resource: string, before: number): ReadonlyMap<string, Json> {
+function replayed(api: MemoryApi, resource: string, before: number): ReadonlyMap<string, Json> {
   const found = new Map<string, Json>();
   for (const event of api.events.slice(0, before)) {
     if (event.resource !== resource) continue;

@@ -12,8 +12,8 @@ import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeTime } from "../../lib/kube/fakes.ts";
+import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
 import { must } from "../objects.ts";
-import { clientOf, ScriptedApi } from "../scripted-api.ts";
 
 const NODES = "/api/v1/nodes";
 const PODS = "/api/v1/namespaces/default/pods";
@@ -25,7 +25,7 @@ interface ServiceOptions {
 }
 
 export class MarkerCluster {
-  readonly api = new ScriptedApi();
+  readonly api = new MemoryApi();
   readonly warnings: Warning[] = [];
   /** The nodes whose speaker renews its Lease, whose kubelet does, and whose kubelet's port replies. */
   readonly speakers = new Set<string>();
@@ -153,7 +153,7 @@ export class MarkerCluster {
   }
 
   #createMarker(): PodMarker {
-    const api = clientOf(async (verb, path, body, patch = "") => {
+    const api = clientOf(async (verb, path, body, patch) => {
       if (verb === "patch") this.beforeWrite(must(path.split("/").at(-2)));
       return this.api.call({ verb, path, body, patch });
     });

@@ -48,7 +48,7 @@ function settled(seed: number): Story {
   world.run(10_000);
   const isSeen = () => second.state.lease?.resourceVersion === versionIn(world);
   for (let renewals = 0; renewals < 100; renewals++) {
-    world.server.save();
+    world.server.snapshot();
     renew(world);
     const version = versionIn(world);
     world.run(300);
@@ -68,7 +68,7 @@ test("the leader detects the restore at its next renewal and the follower at its
 
 test("the follower detects the restore when a deleted Lease reappears unchanged", () => {
   const { world, first, second } = settled(5);
-  world.server.save();
+  world.server.snapshot();
   first.alive = false;
   world.server.delete(LEADER_LEASE_PATH);
   runUntil(world, () => second.state.lease === undefined);
@@ -119,11 +119,11 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
     world.boot("a/1", { rate: 1.001 });
     world.boot("b/1", { rate: 0.999 });
     world.run(1_000);
-    world.server.save();
+    world.server.snapshot();
     for (let round = 0; round < 60; round++) {
       const dice = random();
       world.disturb(dice);
-      if (dice > 0.8 && dice < 0.9) world.server.save();
+      if (dice > 0.8 && dice < 0.9) world.server.snapshot();
       else if (dice > 0.95) world.restoreEtcd();
       world.run(random() * 8_000);
       expect(world.leadersMax).toBeLessThanOrEqual(1);

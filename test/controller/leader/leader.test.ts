@@ -275,7 +275,7 @@ describe("two controllers", () => {
     const world = new LeaderSimulation(3);
     const first = world.boot("a/1");
     world.run(1_000);
-    world.server.save();
+    world.server.snapshot();
     const second = world.boot("b/1");
     world.run(5_000);
     first.alive = false;
@@ -301,7 +301,7 @@ describe("two controllers", () => {
       for (let round = 0; round < 60; round++) {
         const dice = random();
         world.disturb(dice);
-        if (dice > 0.97) world.server.edit(LEADER_LEASE_PATH, (object) => ({ ...object }));
+        if (dice > 0.97) world.server.patch(LEADER_LEASE_PATH, "merge", {});
         world.run(random() * 8_000);
         expect(world.leadersMax).toBeLessThanOrEqual(1);
       }

@@ -1,6 +1,7 @@
 /**
  * Simulates controllers that compete for one Lease. Each has its own clock and a network that delays and drops calls.
  */
+
 import {
   DEFAULT_TIMING,
   initialLeaderState,
@@ -13,7 +14,7 @@ import {
 import { buildLeaseWrite, parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
+import { MemoryApi } from "../../lib/kube/memory-api.ts";
 
 const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const LEADER_LEASE_PATH = `${COLLECTION}/berth-controller`;
@@ -46,7 +47,7 @@ export const HEALTHY_NETWORK: Network = { delayMaxMs: 10, loss: 0 };
 export const PARTITIONED_NETWORK: Network = { delayMaxMs: 10, loss: 1 };
 
 export class LeaderSimulation {
-  readonly server = new LeaseServer();
+  readonly server = new MemoryApi();
   readonly replicas: Replica[] = [];
   /** The highest number of simultaneous leaders so far. */
   leadersMax = 0;
@@ -107,7 +108,7 @@ export class LeaderSimulation {
   }
 
   /**
-   * Restores etcd to `server.save()` realistically: the API server is down for longer than a leader lasts without
+   * Restores etcd to `server.snapshot()` realistically: the API server is down for longer than a leader lasts without
    * renewing.
    */
   restoreEtcd(): void {
@@ -207,8 +208,8 @@ export class LeaderSimulation {
       const body = buildLeaseWrite(call, options);
       const raw =
         call.type === "create"
-          ? this.server.create(COLLECTION, body)
-          : this.server.patch(LEADER_LEASE_PATH, body as unknown as Operation[]);
+          ? this.server.call({ verb: "create", path: COLLECTION, body })
+          : this.server.patch(LEADER_LEASE_PATH, "json", body);
       return { type: "answered", request, lease: parseLeaderLease(raw) };
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown;

@@ -4,9 +4,9 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
 import type { ControllerProcess } from "../crash/simulation.ts";
 import { must } from "../objects.ts";
-import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
 
 export const CORE = "/api/v1";
 export const BERTH = "/apis/berth.dev/v1alpha1";
@@ -22,7 +22,7 @@ export const RECENT_STEPS = 100;
 export const POOLS = ["first", "second"];
 
 export interface RandomRun {
-  readonly api: ScriptedApi;
+  readonly api: MemoryApi;
   readonly random: Random;
   /**
    * True if only one controller acts at a time, as the leader Lease ensures. Otherwise two sometimes both act as
@@ -54,7 +54,7 @@ export interface RandomRun {
 
 export function createRandomRun(seed: number): RandomRun {
   const wild: RandomRun = {
-    api: new ScriptedApi(),
+    api: new MemoryApi(),
     random: seededRandom(seed),
     isAlone: seed % 2 === 1,
     processes: [],

@@ -6,8 +6,8 @@ import { fields, type Json } from "../../../lib/model/decode.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
+import type { StoredEvent } from "../../lib/kube/memory-api.ts";
 import { must } from "../objects.ts";
-import type { StoredEvent } from "../scripted-api.ts";
 import { findOwningPool, findVipErrors } from "../vip-oracle.ts";
 import {
   berthConditionOf,

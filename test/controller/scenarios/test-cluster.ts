@@ -10,9 +10,9 @@ import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
+import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
 import { ControllerProcess, WALL_START_MS } from "../crash/simulation.ts";
 import { must } from "../objects.ts";
-import { ScriptedApi, type Snapshot } from "../scripted-api.ts";
 import { type ServiceBodyOptions, serviceBody } from "./service-body.ts";
 
 const CORE = "/api/v1";
@@ -24,7 +24,7 @@ const WORKERS = 32;
 const REST_MS = 15_000;
 
 export class TestCluster {
-  readonly api = new ScriptedApi();
+  readonly api = new MemoryApi();
   readonly warnings: Warning[] = [];
   now = 1_000;
   /** The `--class-less` flag for the next controller that starts. */

@@ -7,8 +7,8 @@ import type { Effect } from "../../../controller/ipam/assignment/effects.ts";
 import { type ExecutorDeps, executePlan } from "../../../controller/services/executor.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
+import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
 import { must, serviceOf } from "../objects.ts";
-import { clientOf, ScriptedApi } from "../scripted-api.ts";
 
 const PATH = "/apis/berth.dev/v1alpha1/virtualips";
 const NAME = "10.0.0.1";
@@ -20,7 +20,7 @@ const spec = {
 } as const;
 
 function build() {
-  const store = new ScriptedApi();
+  const store = new MemoryApi();
   store.call({ verb: "create", path: PATH, body: virtualIPJson(NAME, spec) });
   const api = clientOf(async (verb, path, body, patch) =>
     store.call({ verb, path, body, ...(patch === undefined ? {} : { patch }) }),
@@ -41,7 +41,7 @@ function build() {
 
 describe("a VirtualIP that changed after the plan was made", () => {
   /** Adds a second Service to the address, as another worker would. */
-  function join(store: ScriptedApi): void {
+  function join(store: MemoryApi): void {
     const joined = [...spec.services, { ...spec.services[0], name: "b", uid: "v" }];
     store.call({ verb: "patch", path: `${PATH}/${NAME}`, body: { spec: { services: joined } }, patch: "merge" });
   }

@@ -1,15 +1,13 @@
 /** The chart must reject an invalid pool or peer while it is rendered, and no valid one. Needs no cluster. */
+
 import { beforeAll, describe, expect, test } from "@jest/globals";
-import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { JsonObject } from "../../../lib/model/decode.ts";
 import { chartPath, type Helm, prepareHelm } from "../../lab/addons/helm.ts";
-import { FakeApi } from "../../lib/kube/fakes.ts";
+import { clientOf } from "../../lib/kube/memory-api.ts";
 import { controllerPools, crdCases, rejectedByHelm, rejectedByJob, templateWith, valuesOf } from "./cases.ts";
 
 /** Admits every object, which leaves only the controller's checks. */
-const lenientApi: KubeApi = Object.assign(new FakeApi(), {
-  patch: ((_path, _type, object) => Promise.resolve(object)) satisfies KubeApi["patch"],
-});
+const lenientApi = clientOf(async (_verb, _path, object = null) => object);
 
 const POOL = { name: "a", addresses: ["10.0.0.0/24"] };
 const PEER = { name: "a", asn: 64_500 };

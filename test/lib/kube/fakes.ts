@@ -22,7 +22,10 @@ export interface OpenedWatch {
   closed: boolean;
 }
 
-/** Records every call and responds when the test decides. */
+/**
+ * Records every call and responds when the test decides. It is for tests of the order and timing of responses. Tests of
+ * the resulting objects use MemoryApi.
+ */
 export class FakeApi implements KubeApi {
   readonly calls: Call[] = [];
   readonly watches: OpenedWatch[] = [];

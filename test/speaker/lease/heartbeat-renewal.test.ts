@@ -41,7 +41,7 @@ describe("Lease renewal", () => {
     const { world, old } = withActiveProcess();
     const sent = old.sent.length;
     const patch = world.server.patch.bind(world.server);
-    world.server.patch = (path) => patch(path, [{ op: "test", path: "/metadata/name", value: "forbidden" }]);
+    world.server.patch = (path) => patch(path, "json", [{ op: "test", path: "/metadata/name", value: "forbidden" }]);
     world.run(60_000);
     expect([old.updates, role(old)]).toEqual([["acting"], "acting"]);
     expect(old.sent.length - sent).toBeLessThan(60);
@@ -49,7 +49,7 @@ describe("Lease renewal", () => {
 
   test("reports an etcd restore once as a rollback, and the active process stays active", () => {
     const { world, old } = withActiveProcess();
-    world.server.save();
+    world.server.snapshot();
     world.run(60_000);
     world.server.restore();
     world.run(8_000);
@@ -59,7 +59,7 @@ describe("Lease renewal", () => {
 
   test("detects a restore to just before the last renewal, since a version is issued twice", () => {
     const { world, old } = withActiveProcess();
-    world.server.save();
+    world.server.snapshot();
     const version = () => world.lease().meta.resourceVersion;
     for (const before = version(); version() === before; ) world.run(10);
     const renewed = version();
@@ -73,7 +73,7 @@ describe("Lease renewal", () => {
 
   test("reclaims the Lease after a restore to when an older process was active", () => {
     const { world, old } = withActiveProcess();
-    world.server.save();
+    world.server.snapshot();
     old.alive = false;
     const again = world.boot("old/2", 2);
     world.run(30_000);
@@ -85,7 +85,7 @@ describe("Lease renewal", () => {
 
   test("recreates the Lease after a restore to before it existed", () => {
     const world = new HeartbeatSimulation();
-    world.server.save();
+    world.server.snapshot();
     const process = world.boot("a/1");
     world.run(30_000);
     world.server.restore();

@@ -2,8 +2,8 @@
  * Simulates one node's speaker processes competing for its Lease: their state machines, their requests, and an API
  * server that can be cut off.
  */
+
 import { KubeError } from "../../../lib/kube/errors.ts";
-import type { Json } from "../../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import { buildLeaseRequest } from "../../../speaker/lease/heartbeat-requests.ts";
@@ -13,7 +13,7 @@ import type {
   HeartbeatState,
   LeaseCall,
 } from "../../../speaker/lease/heartbeat-types.ts";
-import { LeaseServer, type Operation } from "../../lib/kube/lease-server.ts";
+import { MemoryApi } from "../../lib/kube/memory-api.ts";
 
 export const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const PATH = `${COLLECTION}/berth-speaker-n1`;
@@ -52,7 +52,7 @@ export interface Process {
 }
 
 export class HeartbeatSimulation {
-  readonly server = new LeaseServer();
+  readonly server = new MemoryApi();
   readonly processes: Process[] = [];
   now = 0;
   readonly #latencyMs: number;
@@ -141,12 +141,7 @@ export class HeartbeatSimulation {
     const context = { namespace: "berth-system", node: "n1", instance: process.state.instance, wallMs: this.now };
     const asked = buildLeaseRequest(call, context);
     try {
-      const raw =
-        asked.verb === "get"
-          ? this.server.read(asked.path)
-          : asked.verb === "create"
-            ? this.server.create(asked.path, asked.body)
-            : this.server.patch(asked.path, asked.body as unknown as Operation[]);
+      const raw = this.server.call({ ...asked, patch: "json" });
       return { type: "answered", request, lease: parseSpeakerLease(raw) };
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown;
@@ -159,10 +154,7 @@ export class HeartbeatSimulation {
 export const role = (process: Process) => process.state.role.type;
 
 export function annotate(world: HeartbeatSimulation, key: string, value: string): void {
-  world.server.edit(PATH, (object) => {
-    const metadata = object["metadata"] as { annotations: Record<string, Json> };
-    metadata.annotations[key] = value;
-  });
+  world.server.patch(PATH, "merge", { metadata: { annotations: { [key]: value } } });
 }
 
 /** A simulation in which the process "old/1" is active. */

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "@jest/globals";
-import type { Json } from "../../../lib/model/decode.ts";
 import { initialHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import {
   annotate,
@@ -116,7 +115,9 @@ describe("which process is active on a node", () => {
     world.boot("newer/1", 3);
     world.run(500);
     expect(world.lease().nextInstance).toBe("newer/1");
-    world.server.patch(PATH, [{ op: "add", path: "/metadata/annotations/berth.dev~1fenced-by", value: "n2/1" }]);
+    world.server.patch(PATH, "json", [
+      { op: "add", path: "/metadata/annotations/berth.dev~1fenced-by", value: "n2/1" },
+    ]);
     world.show(fresh);
     world.run(4_000);
     expect(world.lease().instance).toBe("new/1");
@@ -192,9 +193,7 @@ describe("which process is active on a node", () => {
 
   test("learns of a takeover from the watch before the next renewal", () => {
     const { world, old } = withActiveProcess();
-    world.server.edit(PATH, (object) => {
-      object["spec"] = { holderIdentity: "new/1" };
-    });
+    world.server.patch(PATH, "json", [{ op: "replace", path: "/spec", value: { holderIdentity: "new/1" } }]);
     world.show(old);
     expect(old.updates.at(-1)).toBe("lost new/1");
   });
@@ -244,10 +243,7 @@ describe("which process is active on a node", () => {
 
   test("rewrites annotations that were removed", () => {
     const { world, old } = withActiveProcess();
-    world.server.edit(PATH, (object) => {
-      const { annotations: _, ...metadata } = object["metadata"] as { [key: string]: Json };
-      object["metadata"] = metadata;
-    });
+    world.server.patch(PATH, "merge", { metadata: { annotations: null } });
     world.run(8_000);
     expect([world.lease().nodeInfo, role(old)]).toEqual([nodeInfo(), "acting"]);
   });

@@ -1,7 +1,7 @@
 /** Tests the controller when etcd is restored from a backup. */
 import { describe, expect, test } from "@jest/globals";
 import { fields, items, type Json } from "../../../../lib/model/decode.ts";
-import type { Snapshot } from "../../scripted-api.ts";
+import type { Snapshot } from "../../../lib/kube/memory-api.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 /** Shorter than the assume cache's TTL, so a repair that relies on expiry fails the test. */

@@ -5,7 +5,7 @@
 import { expect, test } from "@jest/globals";
 import { createWarningSender } from "../../../../controller/events/sender.ts";
 import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
-import { clientOf } from "../../scripted-api.ts";
+import { clientOf } from "../../../lib/kube/memory-api.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 function logged(level: LogLevel) {

@@ -7,8 +7,8 @@ import { createLogger, type LogLevel } from "../../../../lib/runtime/log.ts";
 import { Layer2Speaker } from "../../../../speaker/layer2/io/layer2-speaker.ts";
 import type { SpeakerInput } from "../../../../speaker/layer2/node/state.ts";
 import type { FromWorker, ToWorker } from "../../../../speaker/layer2/worker/messages.ts";
-import { clientOf } from "../../../controller/scripted-api.ts";
 import { FakeTime } from "../../../lib/kube/fakes.ts";
+import { clientOf } from "../../../lib/kube/memory-api.ts";
 import { macOf, nodeObject, virtualIP } from "../../../sim/world/objects.ts";
 import { ADDRESS, record, STARTUP_INPUTS, vipEvent, worker } from "../node/startup-inputs.ts";
 

@@ -8,6 +8,7 @@ import {
   writeCondition,
   writeRecord,
 } from "../../../../speaker/layer2/io/record-api.ts";
+import { clientOf } from "../../../lib/kube/memory-api.ts";
 import { holder, vip } from "../election/fixtures.ts";
 
 type Effect = Parameters<typeof compareAndSetPatch>[0];
@@ -32,25 +33,14 @@ interface Call {
   readonly query: Readonly<Record<string, string>> | undefined;
 }
 
-function scripted(answer: Json | KubeError): { readonly api: KubeApi; readonly calls: Call[] } {
+/** A client that records its calls and gives each the same response. */
+function respondingWith(response: Json | KubeError): { readonly api: KubeApi; readonly calls: Call[] } {
   const calls: Call[] = [];
-  const reply = async (call: Call): Promise<Json> => {
-    calls.push(call);
-    if (answer instanceof KubeError) throw answer;
-    return answer;
-  };
-  const unused = (): never => {
-    throw new Error("not expected");
-  };
-  const api: KubeApi = {
-    get: (path, options) => reply({ verb: "get", path, body: undefined, query: options?.query }),
-    patch: (path, type, body, options) => reply({ verb: `patch ${type}`, path, body, query: options?.query }),
-    create: unused,
-    replace: unused,
-    delete: unused,
-    watch: unused,
-    closeConnections: unused,
-  };
+  const api = clientOf(async (verb, path, body, patch, options) => {
+    calls.push({ verb: patch === undefined ? verb : `${verb} ${patch}`, path, body, query: options?.query });
+    if (response instanceof KubeError) throw response;
+    return response;
+  });
   return { api, calls };
 }
 
@@ -81,7 +71,7 @@ describe("compare-and-set", () => {
   });
 
   test("patches the status subresource and returns the object", async () => {
-    const { api, calls } = scripted(object);
+    const { api, calls } = respondingWith(object);
     const reply = await writeRecord(api, effect(), NOW);
     expect(reply.result).toMatchObject({ kind: "ok", vip: { holder: { node: "a", epoch: 4 } } });
     expect(calls).toMatchObject([
@@ -96,12 +86,12 @@ describe("compare-and-set", () => {
     ["api-timeout", "unknown"],
     ["api-unreachable", "unknown"],
   ] as const)("%s is %s", async (code, kind) => {
-    const { api } = scripted(new KubeError(code, "no"));
+    const { api } = respondingWith(new KubeError(code, "no"));
     expect((await writeRecord(api, effect(), NOW)).result).toEqual({ kind });
   });
 
   test("an unparsable response leaves the outcome unknown", async () => {
-    expect((await writeRecord(scripted({}).api, effect(), NOW)).result).toEqual({ kind: "unknown" });
+    expect((await writeRecord(respondingWith({}).api, effect(), NOW)).result).toEqual({ kind: "unknown" });
   });
 });
 
@@ -111,11 +101,11 @@ describe("read", () => {
     ["api-timeout", "failed"],
     ["api-refused", "failed"],
   ] as const)("%s is %s", async (code, kind) => {
-    expect((await readRecord(scripted(new KubeError(code, "no")).api, "x")).result).toEqual({ kind });
+    expect((await readRecord(respondingWith(new KubeError(code, "no")).api, "x")).result).toEqual({ kind });
   });
 
   test("requests the latest state, without a resourceVersion", async () => {
-    const { api, calls } = scripted(object);
+    const { api, calls } = respondingWith(object);
     expect((await readRecord(api, "10.0.0.100")).result.kind).toBe("found");
     expect(calls).toEqual([
       { verb: "get", path: "/apis/berth.dev/v1alpha1/virtualips/10.0.0.100", body: undefined, query: undefined },
@@ -124,7 +114,7 @@ describe("read", () => {
 });
 
 test("applies each condition separately, with its type's field manager and the object's uid", async () => {
-  const { api, calls } = scripted({});
+  const { api, calls } = respondingWith({});
   const condition = { type: "Announced", status: "True", reason: "Announced", message: "m" } as const;
   const { conditions } = vip();
   await writeCondition(

@@ -1,12 +1,14 @@
 /**
- * An in-memory API server with the features that the controller relies on: unique names, uid and resourceVersion
- * preconditions, finalizers, status subresources, and merge and JSON patches. It keeps every event, so each simulated
- * cache can lag by any amount. test/e2e checks the behaviour against a real API server where the two could differ.
+ * An in-memory API server with the features that Berth's unit tests need: unique names, uid and resourceVersion
+ * preconditions, finalizers, status subresources, merge and JSON patches, and restoring etcd. It keeps every event, so
+ * each simulated cache can lag by any amount. test/e2e checks the behaviour against a real API server where the two
+ * could differ.
  */
-import type { KubeApi } from "../../lib/kube/api.ts";
-import { KubeError } from "../../lib/kube/errors.ts";
-import type { Json, JsonObject } from "../../lib/model/decode.ts";
-import { asInteger, asText, fields, items } from "../../lib/model/decode.ts";
+
+import type { KubeApi, PatchType, RequestOptions } from "../../../lib/kube/api.ts";
+import { KubeError } from "../../../lib/kube/errors.ts";
+import type { Json, JsonObject } from "../../../lib/model/decode.ts";
+import { asInteger, asObject, asText, fields, items } from "../../../lib/model/decode.ts";
 
 export interface StoredEvent {
   readonly resource: string;
@@ -21,18 +23,24 @@ export interface Snapshot {
   readonly version: number;
 }
 
-type Call = { readonly verb: string; readonly path: string; readonly body?: Json | undefined; readonly patch?: string };
+type Call = {
+  readonly verb: string;
+  readonly path: string;
+  readonly body?: Json | undefined;
+  readonly patch?: string | undefined;
+};
 
 const AGE_START = Date.UTC(2026, 0, 1);
 
-export class ScriptedApi {
+export class MemoryApi {
   readonly events: StoredEvent[] = [];
   readonly #objects = new Map<string, JsonObject>();
   /** Cached list results, and the event count at which they are valid. */
   readonly #lists = new Map<string, readonly JsonObject[]>();
   #listedAt = 0;
   #version = 100;
-  #born = 0;
+  #createdCount = 0;
+  #latestSnapshot: Snapshot | undefined;
 
   /** Handles one request. Throws a KubeError as the real client would. */
   call({ verb, path, body, patch }: Call): Json {
@@ -47,8 +55,24 @@ export class ScriptedApi {
       case "patch":
         return this.#store(where, this.#patched(where, patch ?? "", body ?? null));
       default:
-        throw new KubeError("api-refused", `no ${verb} here`, { status: 405 });
+        throw new KubeError("api-refused", `${verb} is not supported`, { status: 405 });
     }
+  }
+
+  read(path: string): Json {
+    return this.call({ verb: "get", path });
+  }
+
+  has(path: string): boolean {
+    return this.#objects.has(parsePath(path).id);
+  }
+
+  patch(path: string, type: PatchType, body: Json): Json {
+    return this.call({ verb: "patch", path, body, patch: type });
+  }
+
+  delete(path: string): void {
+    this.call({ verb: "delete", path });
   }
 
   list(resource: string): readonly JsonObject[] {
@@ -70,15 +94,18 @@ export class ScriptedApi {
   }
 
   snapshot(): Snapshot {
-    return { objects: new Map(this.#objects), version: this.#version };
+    this.#latestSnapshot = { objects: new Map(this.#objects), version: this.#version };
+    return this.#latestSnapshot;
   }
 
   /**
-   * Restores a snapshot. With "go on", resource versions keep increasing, as after a restore with a bumped revision,
-   * and caches see only the differences. With "go back", versions are reused for different content, and caches treat
-   * every object as new, as lib/kube does when a list is older than its cache.
+   * Restores a snapshot, by default the latest. With "go on", resource versions keep increasing, as after a restore
+   * with a bumped revision, and caches see only the differences. With "go back", versions are reused for different
+   * content, and caches treat every object as new, as lib/kube does when a list is older than its cache.
    */
-  restore({ objects, version }: Snapshot, versions: "go on" | "go back"): void {
+  restore(snapshot = this.#latestSnapshot, versions: "go on" | "go back" = "go back"): void {
+    if (snapshot === undefined) throw new Error("no snapshot was taken");
+    const { objects, version } = snapshot;
     const before = new Map(this.#objects);
     if (versions === "go back") this.#version = version;
     for (const id of new Set([...before.keys(), ...objects.keys()])) {
@@ -95,7 +122,7 @@ export class ScriptedApi {
 
   #need(id: string): JsonObject {
     const object = this.#objects.get(id);
-    if (object === undefined) throw new KubeError("not-found", `${id} not found`, { status: 404 });
+    if (object === undefined) throw new KubeError("not-found", `${id} not found`, { status: 404, reason: "NotFound" });
     return object;
   }
 
@@ -106,9 +133,9 @@ export class ScriptedApi {
     const id = `${resource}|${key}`;
     if (this.#objects.has(id))
       throw new KubeError("conflict", `${id} exists`, { status: 409, reason: "AlreadyExists" });
-    this.#born++;
-    const creationTimestamp = new Date(AGE_START + this.#born * 1000).toISOString();
-    const metadata = { creationTimestamp, ...meta, uid: `uid-${this.#born}`, generation: 1 };
+    this.#createdCount++;
+    const creationTimestamp = new Date(AGE_START + this.#createdCount * 1000).toISOString();
+    const metadata = { creationTimestamp, ...meta, uid: `uid-${this.#createdCount}`, generation: 1 };
     return this.#put(resource, key, { ...rest, metadata });
   }
 
@@ -129,10 +156,10 @@ export class ScriptedApi {
     const object = this.#need(id);
     if (patch === "json") return applyJsonPatch(object, items(body));
     const meta = fields(object["metadata"]);
-    const asked = fields(fields(body)["metadata"]);
-    if (asked["uid"] !== undefined && asked["uid"] !== meta["uid"])
+    const sent = fields(fields(body)["metadata"]);
+    if (sent["uid"] !== undefined && sent["uid"] !== meta["uid"])
       throw new KubeError("conflict", "uid", { status: 409 });
-    if (asked["resourceVersion"] !== undefined && asked["resourceVersion"] !== meta["resourceVersion"]) {
+    if (sent["resourceVersion"] !== undefined && sent["resourceVersion"] !== meta["resourceVersion"]) {
       throw new KubeError("conflict", "the object has been modified", { status: 409 });
     }
     const merged = patch === "apply" ? applied(object, body) : fields(mergePatch(object, body));
@@ -150,8 +177,8 @@ export class ScriptedApi {
       const metadata = { ...meta, generation: (asInteger(meta["generation"]) ?? 0) + 1 };
       return this.#put(resource, key, { ...object, metadata });
     }
-    const over = meta["deletionTimestamp"] !== undefined && items(meta["finalizers"]).length === 0;
-    return over ? this.#remove(resource, key, object) : this.#put(resource, key, object);
+    const isFinalized = meta["deletionTimestamp"] !== undefined && items(meta["finalizers"]).length === 0;
+    return isFinalized ? this.#remove(resource, key, object) : this.#put(resource, key, object);
   }
 
   #put(resource: string, key: string, object: JsonObject): Json {
@@ -198,10 +225,10 @@ function keyOf(meta: JsonObject): string {
 function applied(object: JsonObject, body: Json): JsonObject {
   const { kind, status } = fields(body);
   if (kind !== "VirtualIP") return { ...object, status };
-  const given = items(fields(status)["conditions"]);
-  const types = given.map((one) => fields(one)["type"]);
+  const sent = items(fields(status)["conditions"]);
+  const types = sent.map((one) => fields(one)["type"]);
   const others = items(fields(object["status"])["conditions"]).filter((one) => !types.includes(fields(one)["type"]));
-  const merged = { ...fields(object["status"]), ...fields(status), conditions: [...others, ...given] };
+  const merged = { ...fields(object["status"]), ...fields(status), conditions: [...others, ...sent] };
   return { ...object, status: merged };
 }
 
@@ -216,32 +243,46 @@ function mergePatch(target: Json | undefined, patch: Json | undefined): Json {
   return result;
 }
 
-/**
- * Applies a JSON patch (RFC 6902). Supports only the two operations that the controller uses, on paths of one or two
- * segments.
- */
-function applyJsonPatch(object: JsonObject, operations: readonly Json[]): JsonObject {
-  let result = object;
-  for (const operation of operations) {
-    const { op, path, value } = fields(operation);
-    const [first = "", second] = (asText(path) ?? "").split("/").slice(1);
-    const found = second === undefined ? result[first] : fields(result[first])[second];
-    if (op === "test" && found !== value) throw new KubeError("api-refused", "test failed", { status: 422 });
-    if (op !== "replace") continue;
-    if (second === "resourceVersion" && found !== value) throw new KubeError("conflict", "modified", { status: 409 });
-    result = { ...result, [first]: second === undefined ? value : { ...fields(result[first]), [second]: value } };
-  }
-  return result;
+/** Applies a JSON patch (RFC 6902) to object members, and fails with the errors of the API server. */
+export function applyJsonPatch(object: JsonObject, operations: readonly Json[]): JsonObject {
+  return operations.map(fields).reduce((result, operation) => {
+    const segments = (asText(operation["path"]) ?? "").split("/").slice(1);
+    return applyOperation(
+      result,
+      segments.map((segment) => segment.replaceAll("~1", "/").replaceAll("~0", "~")),
+      operation,
+    );
+  }, object);
+}
+
+function applyOperation(parent: JsonObject, [key = "", ...rest]: readonly string[], operation: JsonObject): JsonObject {
+  const { op, path, value } = operation;
+  const { [key]: found, ...others } = parent;
+  const refuse = (): never => {
+    throw new KubeError("api-refused", `the ${op} of ${path} failed`, { status: 422, reason: "Invalid" });
+  };
+  if (rest.length > 0) return { ...parent, [key]: applyOperation(asObject(found) ?? refuse(), rest, operation) };
+  if (op === "test") return JSON.stringify(found) === JSON.stringify(value) ? parent : refuse();
+  if (op === "remove") return found === undefined ? refuse() : others;
+  if (op !== "add" && op !== "replace") throw new Error(`unknown operation ${op}`);
+  // The API server treats a written resourceVersion as a precondition.
+  if (path === "/metadata/resourceVersion" && found !== value)
+    throw new KubeError("conflict", "modified", { status: 409 });
+  return { ...parent, [key]: value };
 }
 
 /** Returns a client that passes every call to `send`. It does not support watches. */
-export function clientOf(send: (verb: string, path: string, body?: Json, patch?: string) => Promise<Json>): KubeApi {
+/** @param patch the type of a patch request */
+type Send = (verb: string, path: string, body?: Json, patch?: PatchType, options?: RequestOptions) => Promise<Json>;
+
+/** Returns a client that passes every call to `send`. Its watches deliver nothing. */
+export function clientOf(send: Send): KubeApi {
   return {
-    get: (path) => send("get", path),
-    create: (path, body) => send("create", path, body),
-    replace: (path, body) => send("replace", path, body),
-    patch: (path, type, body) => send("patch", path, body, type),
-    delete: (path, body) => send("delete", path, body),
+    get: (path, options) => send("get", path, undefined, undefined, options),
+    create: (path, body, options) => send("create", path, body, undefined, options),
+    replace: (path, body, options) => send("replace", path, body, undefined, options),
+    patch: (path, type, body, options) => send("patch", path, body, type, options),
+    delete: (path, body, options) => send("delete", path, body, undefined, options),
     watch: () => ({ close: () => {} }),
     closeConnections: () => {},
   };
