@@ -1,13 +1,15 @@
 /** Tests BGP with real routers under failures, mistakes, edits, updates and a rollback. */
 
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
+import { root } from "../../scripts/image/names.ts";
 import { runOrThrow } from "../lab/host/run.ts";
 import { remoteClient } from "../lab/network/remote-segment.ts";
 import { type Release, releasedBerth } from "../lab/toolchain/released.ts";
 import { berthNamespace, target } from "./berth.ts";
-import { ALL_NODES, documented, useBgpNetwork } from "./bgp-network.ts";
+import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
 import { useTenant } from "./fixture.ts";
 import { backend, manualPool, service } from "./manifests.ts";
 
@@ -193,7 +195,9 @@ describe("going back to the last version without BGP", () => {
 
   test("after the documented step, they do not under its controller either", async () => {
     await expectNoArp(async () => {
-      await runOrThrow(["sh", "-ec", documented("sh").replace("routed", "changing")]);
+      const [step = "false"] =
+        /^kubectl patch ippool routed .*/m.exec(readFileSync(`${root}/CHANGELOG.md`, "utf8")) ?? [];
+      await runOrThrow(["sh", "-ec", step.replace("routed", "changing")]);
       await lab.apply(released.manifestPath);
       await berth.kubectl("-n", berthNamespace, "rollout", "status", "deployment/berth-controller");
       // An allocation shows that the earlier controller has become the leader.

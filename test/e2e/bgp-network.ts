@@ -16,7 +16,7 @@ import { bgpPeer, withLabSubnets } from "./manifests.ts";
 export const ALL_NODES = ["n1", "n2", "n3"] as const;
 
 /** The page's code block in a language, with the lab's subnets. */
-export function documented(language: "yaml" | "frr" | "bird" | "sh"): string {
+export function documented(language: "yaml" | "frr" | "bird"): string {
   const block = new RegExp(`^\`\`\`${language}\n([^\`]+)`, "m").exec(readPage("bgp.md"))?.[1];
   if (block === undefined) throw new Error(`docs/bgp.md has no ${language} block`);
   return withLabSubnets(block);
