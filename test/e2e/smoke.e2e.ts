@@ -23,12 +23,17 @@ describe("smoke test", () => {
     await tenant.deploy("web", ["n2", "n3"]);
   }, 600_000);
 
+  /** Checks the addresses at the same time, because most of each check is waiting. */
+  function forEach(addresses: readonly string[], check: (address: string) => Promise<void>): Promise<unknown> {
+    return Promise.all(addresses.map(check));
+  }
+
   test("an address of each family is reached from outside, over HTTP, TCP and UDP", async () => {
     await berth.apply(service("web", { namespace: ns, families: "RequireDualStack", annotations }));
     const addresses = await tenant.addresses("web", 2);
     expect(addresses).toEqual([expect.stringMatching(/^10\.99\.0\.20\d$/), expect.stringMatching(/^fd99::20\d$/)]);
     expect((await berth.ingress("web", ns)).map(({ ipMode }) => ipMode)).toEqual(["VIP", "VIP"]);
-    for (const address of addresses) {
+    await forEach(addresses, async (address) => {
       await berth.holder(address);
       for (const [mode, port] of [
         ["http", 80],
@@ -40,16 +45,15 @@ describe("smoke test", () => {
         await client.untilOk(20);
         expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
       }
-    }
+    });
     const row = await berth.kubectl("-n", ns, "get", "service", "web");
     expect(row).toContain(addresses.join(","));
   });
 
   test("Flux and Argo CD would report every object as ready and in sync", async () => {
     const flux = ["--server-side", "--force-conflicts", "--field-manager=kustomize-controller"];
-    for (const options of [[], flux]) {
-      expect(await lab.kubectl(["diff", ...options, "-f", manifestPath])).toMatchObject({ code: 0, stdout: "" });
-    }
+    const diffs = await Promise.all([[], flux].map((options) => lab.kubectl(["diff", ...options, "-f", manifestPath])));
+    for (const diff of diffs) expect(diff).toMatchObject({ code: 0, stdout: "" });
     const written = loadAll(readFileSync(manifestPath, "utf8")) as Json[];
     const stored = items(fields(JSON.parse(await berth.kubectl("get", "-f", manifestPath, "-o", "json")))["items"]);
     expect(stored.flatMap((object, at) => changedFields(written[at], object))).toEqual([]);
@@ -58,12 +62,12 @@ describe("smoke test", () => {
   });
 
   test("exactly one node replies for an address, with the MAC in the holder record", async () => {
-    for (const address of await tenant.addresses("web", 2)) {
+    await forEach(await tenant.addresses("web", 2), async (address) => {
       const node = await berth.holder(address);
       const { status } = await berth.vip(address);
       expect(status?.holder?.mac).toBe(lab.node(node).mac);
       expect(await berth.replyingMacs(address)).toEqual([lab.node(node).mac]);
-    }
+    });
   });
 
   test("kubectl get shows the reasons, and the details only with -o wide", async () => {
@@ -133,7 +137,7 @@ describe("smoke test", () => {
     const local = { namespace: ns, policy: "Local", families: "RequireDualStack", annotations } as const;
     await berth.apply(service("local", local));
     const addresses = await tenant.addresses("local", 2);
-    for (const address of addresses) {
+    await forEach(addresses, async (address) => {
       expect(await berth.holder(address)).toBe("n3");
       const client = lab.connect("c1", target(address));
       await client.untilOk(20);
@@ -141,15 +145,15 @@ describe("smoke test", () => {
       const seen = address.includes(":") ? lab.host("c1").ipv6 : lab.host("c1").ipv4;
       expect(Object.keys(summary.seenClients)).toEqual([seen]);
       expect(Object.keys(summary.nodes)).toEqual(["n3"]);
-    }
+    });
     await tenant.deploy("local", ["n2"]);
-    for (const address of addresses) {
+    await forEach(addresses, async (address) => {
       expect(await berth.holder(address, (node) => node === "n2")).toBe("n2");
       expect(await berth.replyingMacs(address)).toEqual([lab.node("n2").mac]);
       const client = lab.connect("c1", target(address));
       await client.untilOk(20);
       await client.finish();
-    }
+    });
   });
 
   test("a node annotation raises the log level of the running programs until it is removed", async () => {

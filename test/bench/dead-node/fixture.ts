@@ -134,6 +134,6 @@ export async function* runDeadNodeRow(berth: Berth, row: DeadNodeRow, times: num
 
 /** Call this after the last row. */
 export async function cleanUpDeadNodeRows(berth: Berth): Promise<void> {
-  await berth.kubectl("delete", "namespace", ns, "--ignore-not-found");
+  await berth.kubectl("delete", "namespace", ns, "--ignore-not-found", "--wait=false");
   await berth.setMarkPods(MARK_PODS);
 }

@@ -57,6 +57,7 @@ export class MatrixFixture {
   readonly berth: Berth;
   #addresses: Readonly<Record<string, string>> = {};
   #clients: Readonly<Record<string, Clients>> = {};
+  #hasRun = false;
 
   constructor(berth: Berth) {
     this.berth = berth;
@@ -141,7 +142,8 @@ export class MatrixFixture {
     await berth.refreshSpeaker(VICTIM);
     // After a fault the victim's speaker lists everything again. If it became the holder before that, it would not
     // announce in time, and the other nodes would not take over from it quickly for the next 30 s.
-    await sleep(3_000);
+    if (this.#hasRun) await sleep(3_000);
+    this.#hasRun = true;
     for (let attempt = 1; ; attempt += 1) {
       await berth.apply(this.#pool(VICTIM));
       await Promise.all(this.addresses.map((address) => berth.holder(address, (node) => node === VICTIM, 90_000)));
