@@ -16,7 +16,8 @@ import { tryConnect } from "./dead-nodes/kubelet-ports.ts";
 import { MarkPodsSetting } from "./dead-nodes/setting.ts";
 import { createWarningSender } from "./events/sender.ts";
 import { Layer2Reconciler } from "./layer2-group/reconciler.ts";
-import { createLeader, LEADER_LEASE, type Leader, type LeaderEvent } from "./leader/leader-loop.ts";
+import type { LeaderEvent } from "./leader/leader.ts";
+import { LEADER_LEASE, Leader } from "./leader/leader-loop.ts";
 import type { WatchEvent } from "./watches.ts";
 import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
 import type { WebUi, WebUiSource } from "./web-ui/server.ts";
@@ -76,7 +77,7 @@ export class App {
       random,
       log,
     });
-    this.#leader = createLeader({
+    this.#leader = new Leader({
       api,
       namespace: options.namespace,
       name: LEADER_LEASE,

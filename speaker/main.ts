@@ -20,7 +20,7 @@ import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { type ProxyMonitor, startProxyMonitor } from "./host/proxy-monitor.ts";
 import { Layer2Protocol } from "./layer2/io/protocol.ts";
 import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
-import { createHeartbeat } from "./lease/heartbeat-loop.ts";
+import { Heartbeat } from "./lease/heartbeat-loop.ts";
 import { LeaseOwner } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
@@ -74,7 +74,7 @@ function assemble(flags: SpeakerFlags, log: ProgramLogger): Speaker {
   const api = createKubeApi({ config: loadKubeConfig(flags.kubeconfig), userAgent: "berth-speaker" });
   const deps = { clock: systemClock, random: systemRandom, log };
   const common = { ...deps, api, namespace, node, instance };
-  const heartbeat = createHeartbeat({
+  const heartbeat = new Heartbeat({
     ...common,
     onEvent: (event) => {
       for (const listener of [bgp, layer2, watches, nftables]) listener.onHeartbeatEvent(event);

@@ -4,7 +4,8 @@ import type { Clock } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { SpeakerFlags } from "./flags.ts";
-import type { Heartbeat, HeartbeatEvent } from "./lease/heartbeat-loop.ts";
+import type { Heartbeat } from "./lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "./lease/heartbeat-types.ts";
 import type { WatchEvent } from "./watches.ts";
 
 /**

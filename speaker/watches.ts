@@ -10,7 +10,7 @@ import { API_VERSION } from "../lib/model/meta.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
-import type { HeartbeatEvent } from "./lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "./lease/heartbeat-types.ts";
 import { type NodeWatchEvent, NodeWatches, type NodeWatchOptions, type WatchScope } from "./node-watches.ts";
 
 /**

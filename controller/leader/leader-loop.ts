@@ -1,27 +1,19 @@
-/**
- * Runs the controllers' leader election. It feeds the state machine in leader.ts, sends the API requests that the state
- * machine returns, and passes its other outputs to the program as events.
- */
-import type { KubeApi } from "../../lib/kube/api.ts";
-import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
+/** Connects the state machine in leader.ts to the API server, and reports its events to the controller. */
+import { LeaseLoop, type LeaseLoopDeps } from "../../lib/kube/lease-loop.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "../../lib/model/speaker-lease.ts";
 import { microTime } from "../../lib/model/text.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
-import { type Scheduler, systemScheduler, WakeTimer } from "../../lib/runtime/scheduler.ts";
-import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import {
   DEFAULT_TIMING,
   initialLeaderState,
   isLeading,
   type LeaderCall,
-  type LeaderEffect,
+  type LeaderEvent,
   type LeaderInput,
   type LeaderLease,
   type LeaderState,
@@ -39,17 +31,7 @@ const callsCounter = counter("berth_leader_calls_total", "API requests for leade
 ]);
 const leaderGauge = gauge("berth_leader", "1 if this controller is the leader, 0 otherwise.");
 
-/**
- * The events that the program receives, besides `leading` and `not-leading`:
- * - `api-responded`: a Lease request got a response.
- * - `pulse-lost`: a Lease request got no response. All connections to the API server have already been closed.
- * - `rollback`: etcd was restored from a backup.
- * - `ended`: the election has finished shutting down.
- */
-export type LeaderEvent = Exclude<LeaderEffect, { type: "request" }>;
-
-export interface LeaderOptions {
-  readonly api: KubeApi;
+export interface LeaderOptions extends LeaseLoopDeps {
   readonly namespace: string;
   /** Name of the Lease, `berth-controller` for the controllers. */
   readonly name: string;
@@ -58,111 +40,73 @@ export interface LeaderOptions {
   readonly onEvent: (event: LeaderEvent) => void;
   /** Called for each renewal. Returns all annotations of the Lease, or undefined to leave them unchanged. */
   readonly annotations?: () => Readonly<Record<string, string>> | undefined;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
   readonly timing?: LeaderTiming;
-  readonly scheduler?: Scheduler;
 }
 
-export interface Leader {
-  start(): void;
-  /** Whether this process may act now. Check it before every write. */
-  isLeading(): boolean;
-  /**
-   * Releases the Lease. Call it once all work has stopped. Resolves when the Lease is released or the release has
-   * failed.
-   */
-  stop(): Promise<void>;
+export class Leader {
+  readonly #options: LeaderOptions;
+  readonly #loop: LeaseLoop<LeaderState, LeaderInput, LeaderCall, LeaderEvent, LeaderLease>;
+  readonly #ended = Promise.withResolvers<void>();
+
+  constructor(options: LeaderOptions) {
+    this.#options = options;
+    this.#loop = new LeaseLoop(
+      {
+        initialState: initialLeaderState(options.identity, randomSeed(options.random), options.timing),
+        step: stepLeader,
+        send: async (call, timeoutMs) => parseLeaderLease(await this.#request(call, timeoutMs)),
+        onOutcome: (call, outcome) => callsCounter.inc({ call: call.type, outcome }),
+        onEvent: (event) => this.#emit(event),
+        failureMessage: "Leader Lease request failed",
+        // Every request without a response closes the connections.
+        sameOutageMs: 0,
+      },
+      options,
+    );
+    leaderGauge.set({}, 0);
+  }
+
   /** The identity of the last observed leader, or "" if there is none. */
-  readonly holder: string;
+  get holder(): string {
+    return this.#loop.state.lease?.holder ?? "";
+  }
+
   /**
    * The last observed Lease, and the monotonic time in milliseconds at which it last changed. A running leader changes
    * the Lease every 2 s by renewing it.
    */
-  readonly observed: Pick<LeaderState, "lease" | "changedMs">;
-}
-
-export function createLeader(options: LeaderOptions): Leader {
-  return new LeaderLoop(options);
-}
-
-class LeaderLoop implements Leader {
-  readonly #options: LeaderOptions;
-  readonly #timer: WakeTimer;
-  readonly #inbox = new SerialQueue<LeaderInput>((input) => this.#handle(input));
-  readonly #ended = Promise.withResolvers<void>();
-  #state: LeaderState;
-
-  constructor(options: LeaderOptions) {
-    this.#options = options;
-    this.#state = initialLeaderState(options.identity, randomSeed(options.random), options.timing ?? DEFAULT_TIMING);
-    this.#timer = new WakeTimer(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
-    leaderGauge.set({}, 0);
+  get observed(): Pick<LeaderState, "lease" | "changedMs"> {
+    return this.#loop.state;
   }
 
-  get holder(): string {
-    return this.#state.lease?.holder ?? "";
-  }
-  get observed(): Leader["observed"] {
-    return this.#state;
-  }
   start(): void {
-    this.#inbox.enqueue({ type: "start" });
+    this.#loop.post({ type: "start" });
   }
+
+  /** Whether this process may act now. Check it before every write. */
   isLeading(): boolean {
-    return isLeading(this.#state, this.#options.clock.monotonicMs());
+    return isLeading(this.#loop.state, this.#options.clock.monotonicMs());
   }
+
+  /**
+   * Releases the Lease. Call it once all work has stopped. Resolves when the Lease is released or the release has
+   * failed.
+   */
   stop(): Promise<void> {
-    if (!this.#state.started) return Promise.resolve();
-    this.#inbox.enqueue({ type: "stop" });
+    if (!this.#loop.state.started) return Promise.resolve();
+    this.#loop.post({ type: "stop" });
     return this.#ended.promise;
   }
 
-  #handle(input: LeaderInput): void {
-    const now = this.#options.clock.monotonicMs();
-    const step = stepLeader(this.#state, input, now);
-    this.#state = step.state;
-    this.#timer.set(step.wakeAt, now);
-    for (const effect of step.effects) {
-      if (effect.type === "request") void this.#send(effect.request, effect.call, effect.timeoutMs);
-      else this.#emit(effect);
-    }
-  }
-
   #emit(event: LeaderEvent): void {
-    const { log, api, identity } = this.#options;
-    if (event.type === "pulse-lost") api.closeConnections();
+    const { log, identity } = this.#options;
     if (event.type === "leading") leaderGauge.set({}, 1);
     if (event.type === "not-leading") leaderGauge.set({}, 0);
     if (event.type === "ended") this.#ended.resolve();
     if (event.type !== "api-responded")
       log.info({ ...event, identity, holder: this.holder }, "Leader election state changed");
     this.#options.onEvent(event);
-  }
-
-  async #send(requestId: number, call: LeaderCall, timeoutMs: number): Promise<void> {
-    const outcome = await this.#call(requestId, call, timeoutMs);
-    callsCounter.inc({ call: call.type, outcome: outcome.type });
-    this.#inbox.enqueue(outcome);
-  }
-
-  /** The outcome is "answered" on success, "refused" on an error response, and "failed" if there was no response. */
-  async #call(requestId: number, call: LeaderCall, timeoutMs: number): Promise<LeaderInput> {
-    try {
-      return { type: "answered", request: requestId, lease: parseLeaderLease(await this.#request(call, timeoutMs)) };
-    } catch (thrown) {
-      const error = BerthError.from(thrown);
-      if (call.type === "read" && error.code === "not-found")
-        return { type: "answered", request: requestId, lease: undefined };
-      this.#options.log.warn({ call: call.type, error }, "Leader Lease request failed");
-      if (isNoResponse(error)) return { type: "failed", request: requestId };
-      return {
-        type: "refused",
-        request: requestId,
-        retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined,
-      };
-    }
   }
 
   #request(call: LeaderCall, timeoutMs: number): Promise<Json> {

@@ -10,6 +10,7 @@
  * twice: each allocation creates a VirtualIP object named after the address, and the API server refuses duplicate
  * names.
  */
+import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts";
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import type { MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
@@ -101,12 +102,7 @@ export interface LeaderState {
 
 export type LeaderInput =
   | { readonly type: "start" }
-  /** The request succeeded. `lease` is undefined if the Lease does not exist. */
-  | { readonly type: "answered"; readonly request: number; readonly lease: LeaderLease | undefined }
-  /** The API server returned an error. */
-  | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
-  /** The API server did not respond. */
-  | { readonly type: "failed"; readonly request: number }
+  | RequestOutcome<LeaderLease>
   /**
    * Clean shutdown, sent after the program has stopped acting. Releases the Lease so that another replica takes over at
    * once.
@@ -121,12 +117,14 @@ export type LeaderLoss =
   | "taken"
   | "stopped";
 
-export type LeaderEffect =
-  | { readonly type: "request"; readonly request: number; readonly call: LeaderCall; readonly timeoutMs: number }
+export type LeaderEffect = RequestEffect<LeaderCall> | LeaderEvent;
+
+export type LeaderEvent =
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
+  /** A Lease request got a response. */
   | { readonly type: "api-responded" }
-  /** A Lease request got no response from the API server: close every connection to that server. */
+  /** A Lease request got no response. The loop closes all API connections before it passes this event on. */
   | { readonly type: "pulse-lost" }
   /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }

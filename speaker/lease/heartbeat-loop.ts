@@ -1,21 +1,13 @@
-/**
- * Runs the heartbeat, the state machine that acquires and renews this node's Lease. This file sends the heartbeat's
- * requests to the API server, and reports the resulting events to the speaker.
- */
-import type { KubeApi } from "../../lib/kube/api.ts";
-import { isNoResponse, KubeError } from "../../lib/kube/errors.ts";
+/** Connects the heartbeat's state machine to the API server, and reports its events to the speaker. */
+import { LeaseLoop, type LeaseLoopDeps } from "../../lib/kube/lease-loop.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
 import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
 import { counter, histogram } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
-import { type Scheduler, systemScheduler, WakeTimer } from "../../lib/runtime/scheduler.ts";
-import { SerialQueue } from "../../lib/runtime/serial-queue.ts";
 import { initialHeartbeat, stepHeartbeat } from "./heartbeat.ts";
 import { buildLeaseRequest } from "./heartbeat-requests.ts";
-import type { HeartbeatEffect, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
+import type { HeartbeatEvent, HeartbeatInput, HeartbeatRole, HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
 import { fetchNodeOwner } from "./lease-owner.ts";
 
 const leaseCalls = counter("berth_lease_calls_total", "API requests for this node's Lease, by purpose and outcome.", [
@@ -32,112 +24,98 @@ const SAME_OUTAGE_MS = 30_000;
 /** How long the creation of the Lease waits for its owner. Short enough that both requests end within REQUEST_LOST_MS. */
 const OWNER_TIMEOUT_MS = 500;
 
-/**
- * The state machine's outputs that are passed on to the speaker: all except API requests, which this file sends itself.
- * `pulse-lost` means that the API server did not respond.
- */
-export type HeartbeatEvent = Exclude<HeartbeatEffect, { type: "request" }>;
-
-export interface HeartbeatOptions {
-  readonly api: KubeApi;
+interface HeartbeatOptions extends LeaseLoopDeps {
   readonly namespace: string;
   readonly node: string;
   /** The ID of this speaker process, which is written as the Lease's holderIdentity. */
   readonly instance: string;
   readonly onEvent: (event: HeartbeatEvent) => void;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
-  readonly scheduler?: Scheduler;
 }
 
-export interface Heartbeat {
-  start(): void;
-  /** Passes on this node's Lease from the informer; undefined if it was deleted. */
-  observeLease(lease: SpeakerLease | undefined): void;
-  /** Sets the node's interfaces and health, to be published in the Lease's annotations. */
-  setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
-  /** Sets the serialised BgpReport, which is published with the node info. */
-  setBgpReport(report: string): void;
-  /** Sets the serialised NftablesReport, which is published with the node info. */
-  setNftablesReport(report: string): void;
-  /** Sets whether this process has ever found kube-proxy running, which is published with the node info. */
-  setProxySeen(isSeen: boolean): void;
-  /** Sets whether the speaker is in the layer 2 group, which is published with the node info. */
-  setInLayer2(isInLayer2: boolean): void;
-  /**
-   * Begins shutdown: passes the Lease to a waiting process on this node, or else marks the Lease to tell other nodes
-   * that this speaker is shutting down.
-   */
-  shutdown(): void;
-  /** Ends shutdown by clearing the Lease's holderIdentity, once the node's addresses have moved to other nodes. */
-  release(): void;
-  /**
-   * Whether this process is waiting for the Lease, holds it ("acting"), has handed it over, has lost it, or has ended.
-   */
-  readonly role: HeartbeatRole["type"];
-  /** Whether the API server responded to the last request. */
-  readonly apiStatus: HeartbeatState["apiStatus"];
-  /** The Lease as last seen. */
-  readonly lease: SpeakerLease | undefined;
-}
-
-export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
-  return new HeartbeatLoop(options);
-}
-
-class HeartbeatLoop implements Heartbeat {
+export class Heartbeat {
   readonly #options: HeartbeatOptions;
-  readonly #alarm: WakeTimer;
-  readonly #inbox = new SerialQueue<HeartbeatInput>((input) => this.#handle(input));
-  #state: HeartbeatState;
+  readonly #loop: LeaseLoop<HeartbeatState, HeartbeatInput, LeaseCall, HeartbeatEvent, SpeakerLease>;
   #nodeInfo: SpeakerNodeInfo | undefined;
-  #lastNoResponseMs = Number.NEGATIVE_INFINITY;
   /** The parts of the node info that do not come from the layer 2 main loop. */
   #extraInfo: Partial<SpeakerNodeInfo> = {};
 
   constructor(options: HeartbeatOptions) {
     this.#options = options;
-    this.#state = initialHeartbeat(options.node, options.instance, randomSeed(options.random));
-    this.#alarm = new WakeTimer(options.scheduler ?? systemScheduler, () => this.#inbox.enqueue({ type: "tick" }));
+    this.#loop = new LeaseLoop(
+      {
+        initialState: initialHeartbeat(options.node, options.instance, randomSeed(options.random)),
+        step: stepHeartbeat,
+        send: async (call, timeoutMs) => parseLeaseOrThrow(await this.#sendRequest(call, timeoutMs)),
+        onOutcome: (call, outcome, durationMs) => {
+          leaseCalls.inc({ call: call.type, outcome });
+          if (call.type === "renew") renewSeconds.observe({}, durationMs / 1000);
+        },
+        onEvent: (event) => this.#emit(event),
+        failureMessage: "Lease request failed",
+        sameOutageMs: SAME_OUTAGE_MS,
+      },
+      options,
+    );
   }
 
   get role(): HeartbeatRole["type"] {
-    return this.#state.role.type;
+    return this.#loop.state.role.type;
   }
+
+  /** Whether the API server responded to the last request. */
   get apiStatus(): HeartbeatState["apiStatus"] {
-    return this.#state.apiStatus;
+    return this.#loop.state.apiStatus;
   }
+
+  /** The Lease as last seen. */
   get lease(): SpeakerLease | undefined {
-    return this.#state.lease;
+    return this.#loop.state.lease;
   }
+
   start(): void {
-    this.#inbox.enqueue({ type: "start" });
+    this.#loop.post({ type: "start" });
   }
+
+  /** Takes this node's Lease from the watch; undefined if it was deleted. */
   observeLease(lease: SpeakerLease | undefined): void {
-    this.#inbox.enqueue({ type: "observed", lease });
+    this.#loop.post({ type: "observed", lease });
   }
+
+  /** The values of the other setters are published together with this one, and not before it. */
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void {
     this.#nodeInfo = nodeInfo;
-    this.#inbox.enqueue({ type: "node-info", nodeInfo: { ...nodeInfo, ...this.#extraInfo } });
+    this.#loop.post({ type: "node-info", nodeInfo: { ...nodeInfo, ...this.#extraInfo } });
   }
+
+  /** Takes the serialised BgpReport. */
   setBgpReport(bgpReport: string): void {
     this.#addInfo({ bgpReport });
   }
+
+  /** Takes the serialised NftablesReport. */
   setNftablesReport(nftablesReport: string): void {
     this.#addInfo({ nftablesReport });
   }
+
+  /** Sets whether this process has ever found kube-proxy running. */
   setProxySeen(isSeen: boolean): void {
     this.#addInfo({ proxyUnseenBy: isSeen ? "" : this.#options.instance });
   }
+
+  /** Sets whether the speaker is in the layer 2 group. */
   setInLayer2(isInLayer2: boolean): void {
     this.#addInfo({ isInLayer2 });
   }
+
+  /** Begins shutdown: passes the Lease to the next instance or, if there is none, marks it as leaving. */
   shutdown(): void {
-    this.#inbox.enqueue({ type: "shutdown" });
+    this.#loop.post({ type: "shutdown" });
   }
+
+  /** Ends shutdown by clearing the Lease's holderIdentity, once the node's addresses have moved to other nodes. */
   release(): void {
-    this.#inbox.enqueue({ type: "release" });
+    this.#loop.post({ type: "release" });
   }
 
   #addInfo(info: Partial<SpeakerNodeInfo>): void {
@@ -145,47 +123,10 @@ class HeartbeatLoop implements Heartbeat {
     if (this.#nodeInfo !== undefined) this.setNodeInfo(this.#nodeInfo);
   }
 
-  #handle(input: HeartbeatInput): void {
-    const now = this.#options.clock.monotonicMs();
-    const step = stepHeartbeat(this.#state, input, now);
-    this.#state = step.state;
-    this.#alarm.set(step.wakeAt, now);
-    for (const effect of step.effects) {
-      if (effect.type === "request") void this.#runCall(effect.request, effect.call, effect.timeoutMs);
-      else this.#emit(effect);
-    }
-  }
-
   #emit(event: HeartbeatEvent): void {
-    const { log, api, clock } = this.#options;
-    if (event.type === "pulse-lost") {
-      const isNewOutage = clock.monotonicMs() >= this.#lastNoResponseMs + SAME_OUTAGE_MS;
-      this.#lastNoResponseMs = clock.monotonicMs();
-      if (isNewOutage) api.closeConnections();
-    }
+    const { log, onEvent } = this.#options;
     if (event.type !== "api-responded" && event.type !== "renewed") log.info({ ...event }, "Node Lease state changed");
-    this.#options.onEvent(event);
-  }
-
-  async #runCall(requestId: number, call: LeaseCall, timeoutMs: number): Promise<void> {
-    const started = this.#options.clock.monotonicMs();
-    const outcome = await this.#callForOutcome(requestId, call, timeoutMs);
-    leaseCalls.inc({ call: call.type, outcome: outcome.type });
-    if (call.type === "renew") renewSeconds.observe({}, (this.#options.clock.monotonicMs() - started) / 1000);
-    this.#inbox.enqueue(outcome);
-  }
-
-  async #callForOutcome(request: number, call: LeaseCall, timeoutMs: number): Promise<HeartbeatInput> {
-    try {
-      return { type: "answered", request, lease: parseLeaseOrThrow(await this.#sendRequest(call, timeoutMs)) };
-    } catch (thrown) {
-      const error = BerthError.from(thrown);
-      if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
-      this.#options.log.warn({ call: call.type, error }, "Lease request failed");
-      if (isNoResponse(error)) return { type: "failed", request };
-      const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
-      return { type: "refused", request, retryAfterMs };
-    }
+    onEvent(event);
   }
 
   #sendRequest(call: LeaseCall, timeoutMs: number): Promise<Json> {

@@ -4,6 +4,7 @@
  * announce addresses. The "next instance" is a newer process that waits for the Lease during a rolling update. The
  * "node info" is the node's interfaces and health, published in the Lease's annotations.
  */
+import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts";
 import type { SpeakerLease, SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 
 export type HeartbeatRole =
@@ -103,12 +104,7 @@ export type HeartbeatInput =
   | { readonly type: "start" }
   /** This node's Lease from the watch; undefined if it was deleted. */
   | { readonly type: "observed"; readonly lease: SpeakerLease | undefined }
-  /** The call succeeded. `lease` is the resulting object, or undefined if a read found none. */
-  | { readonly type: "answered"; readonly request: number; readonly lease: SpeakerLease | undefined }
-  /** The API server rejected the call: 404, 409, 422 (a failed test in a JSON patch) or any other error status. */
-  | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
-  /** There was no response, so it is not known whether the call took effect. */
-  | { readonly type: "failed"; readonly request: number }
+  | RequestOutcome<SpeakerLease>
   /** The node info has changed. */
   | { readonly type: "node-info"; readonly nodeInfo: SpeakerNodeInfo }
   /** SIGTERM: hand the Lease to the next instance, or mark the node as leaving. */
@@ -117,8 +113,9 @@ export type HeartbeatInput =
   | { readonly type: "release" }
   | { readonly type: "tick" };
 
-export type HeartbeatEffect =
-  | { readonly type: "request"; readonly request: number; readonly call: LeaseCall; readonly timeoutMs: number }
+export type HeartbeatEffect = RequestEffect<LeaseCall> | HeartbeatEvent;
+
+export type HeartbeatEvent =
   /**
    * This process acts for the node from now on. If the previous instance handed the Lease over, `adopt` is that
    * instance's ID, and this process inherits its addresses. Otherwise `adopt` is "".

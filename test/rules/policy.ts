@@ -102,7 +102,7 @@ export const shells: readonly string[] = [
   "cli/output/{progress,terminal}.ts",
   "cli/write/{commands,rebalance,speaker-requests}.ts",
   "lib/runtime/**",
-  "lib/kube/{client,informer,kubeconfig,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
+  "lib/kube/{client,informer,kubeconfig,lease-loop,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
   "speaker/lease/{heartbeat-loop,lease-owner}.ts",
   "speaker/{watches,node-watches,write-event}.ts",
   "speaker/host/{metrics,proc-files,proxy-monitor,uplink-monitor}.ts",

@@ -18,7 +18,7 @@ import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { AGENT_RESTART_MS, type NodeObjectInfo } from "../../eligibility/node.ts";
-import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { Protocol } from "../../protocol.ts";
 import { recoverInformers, type WatchEvent } from "../../watches.ts";
 import { AnnouncedAddresses } from "../announced-addresses.ts";

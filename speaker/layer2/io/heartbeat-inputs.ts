@@ -1,24 +1,9 @@
 import { assertNever } from "../../../lib/runtime/errors.ts";
-import type { HeartbeatEffect } from "../../lease/heartbeat-types.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { SpeakerInput } from "../node/state.ts";
 
-/**
- * Translates an event from the heartbeat (the state machine that acquires and renews this node's Lease) into inputs for
- * the main loop of the speaker, Berth's per-node process. The less obvious events:
- * - "acting": the Lease now names this process, so it may announce addresses. `adopt` is the ID of the previous process
- *   if this one inherits its addresses, and otherwise "".
- * - "lost": another process has taken the Lease.
- * - "pulse-lost": a Lease request got no response from the API server.
- * - "leaving": the Lease now tells other nodes that this process is shutting down.
- * - "queued": in a rolling update, this is the new process, and it is waiting for the Lease.
- * - "handed-over": this is the old process, and it has passed the Lease to the new one.
- * - "successor-acting": this is the old process, and it has seen the new one renew the Lease.
- * - "rollback": etcd was restored from a backup.
- * - "ended": this process has given up the Lease or stopped waiting for it, so the heartbeat has stopped.
- *
- * Some events also require the watches to be restarted, which is left to the caller.
- */
-export function heartbeatEventToInputs(event: Exclude<HeartbeatEffect, { type: "request" }>): readonly SpeakerInput[] {
+/** Translates a heartbeat event into inputs for the main loop. */
+export function heartbeatEventToInputs(event: HeartbeatEvent): readonly SpeakerInput[] {
   switch (event.type) {
     case "acting":
       return [{ type: "own-lease", phase: "acting", adopted: event.adopt !== "" }];

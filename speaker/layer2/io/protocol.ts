@@ -2,7 +2,7 @@
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { uplinkTargets } from "../../eligibility/uplink.ts";
 import { startUplinkMonitor } from "../../host/uplink-monitor.ts";
-import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { WatchScope } from "../../node-watches.ts";
 import type { Protocol, ProtocolContext } from "../../protocol.ts";
 import { exitImmediately } from "../../sockets/libc.ts";

@@ -13,7 +13,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ProxyPresence } from "../../eligibility/proxy-health.ts";
-import type { HeartbeatEvent } from "../../lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { Protocol } from "../../protocol.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";

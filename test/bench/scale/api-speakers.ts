@@ -23,7 +23,8 @@ import { systemRandom } from "../../../lib/runtime/random.ts";
 import { systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
 import { Layer2Membership } from "../../../speaker/layer2/io/layer2-membership.ts";
 import { FULL_RELIST_INTERVAL_MS } from "../../../speaker/layer2/node/state.ts";
-import { createHeartbeat, type Heartbeat, type HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
+import { Heartbeat } from "../../../speaker/lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
 import { LeaseOwner } from "../../../speaker/lease/lease-owner.ts";
 import { initialPeers, type PeersInput, type PeersState, stepPeers } from "../../../speaker/lease/peer-leases.ts";
 import { Watches } from "../../../speaker/watches.ts";
@@ -63,7 +64,7 @@ class BenchSpeaker {
     this.#node = node;
     this.#peers = initialPeers(node, systemClock.monotonicMs());
     this.#leaseOwner = new LeaseOwner(common);
-    this.#heartbeat = createHeartbeat({ ...common, onEvent: (event) => this.#onHeartbeatEvent(event) });
+    this.#heartbeat = new Heartbeat({ ...common, onEvent: (event) => this.#onHeartbeatEvent(event) });
     this.#heartbeat.setNodeInfo(nodeInfoOf(index));
     this.#heartbeat.setBgpReport(bgpReportOf(instance));
     this.#membership = new Layer2Membership({

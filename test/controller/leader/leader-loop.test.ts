@@ -1,6 +1,7 @@
 /** Tests the leader election loop against a scripted API: the calls that it makes and the events that it emits. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { createLeader, type LeaderEvent, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
+import type { LeaderEvent } from "../../../controller/leader/leader.ts";
+import { Leader, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -25,7 +26,7 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 describe("leader election loop", () => {
   function setUp(more: Pick<LeaderOptions, "annotations"> = {}) {
     const news: LeaderEvent["type"][] = [];
-    const leader = createLeader({
+    const leader = new Leader({
       api,
       namespace: "berth-system",
       name: "berth-controller",
@@ -102,7 +103,7 @@ describe("leader election loop", () => {
   });
 
   test("ends immediately when stopped before it starts", async () => {
-    const idle = createLeader({
+    const idle = new Leader({
       api,
       namespace: "berth-system",
       name: "berth-controller",

@@ -4,7 +4,8 @@ import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { createHeartbeat, type HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
+import { Heartbeat } from "../../../speaker/lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 
 let api: FakeApi;
@@ -25,7 +26,7 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 describe("the heartbeat's shell", () => {
   function setUp() {
     const news: HeartbeatEvent["type"][] = [];
-    const heartbeat = createHeartbeat({
+    const heartbeat = new Heartbeat({
       api,
       namespace: "berth-system",
       node: "n1",

@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import type { NftablesReport } from "../../../lib/model/nftables-report.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { fail, ok } from "../../../lib/runtime/result.ts";
-import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-loop.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
 import { type HostState, NftablesKeeper } from "../../../speaker/nftables/io/keeper.ts";
 import type { NftFailure } from "../../../speaker/nftables/io/kernel.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
