@@ -6,6 +6,7 @@
 import type { KubeApi } from "../lib/kube/api.ts";
 import { createLoop, type Loop } from "../lib/kube/reconcile-loop.ts";
 import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
+import { LEADER_LEASE } from "../lib/model/leader-lease.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 import { assertNever } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
@@ -17,7 +18,7 @@ import { MarkPodsSetting } from "./dead-nodes/setting.ts";
 import { createWarningSender } from "./events/sender.ts";
 import { Layer2Reconciler } from "./layer2-group/reconciler.ts";
 import type { LeaderEvent } from "./leader/leader.ts";
-import { LEADER_LEASE, Leader } from "./leader/leader-loop.ts";
+import { Leader } from "./leader/leader-loop.ts";
 import type { WatchEvent } from "./watches.ts";
 import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
 import type { WebUi, WebUiSource } from "./web-ui/server.ts";

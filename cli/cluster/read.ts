@@ -4,7 +4,6 @@
  */
 
 import { buildPlanContext } from "../../controller/ipam/context.ts";
-import { LEADER_LEASE, parseLeaderLease } from "../../controller/leader/leader-loop.ts";
 import type { LeaseView } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound, isForbidden, isMissingOrForbidden } from "../../lib/kube/errors.ts";
@@ -14,6 +13,7 @@ import { type BGPPeer, parseBGPPeer } from "../../lib/model/bgp/peer.ts";
 import { asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
+import { LEADER_LEASE, parseLeaderLease } from "../../lib/model/leader-lease.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { parseNamespace } from "../../lib/model/namespace.ts";
 import { parseNode, parseNodeAddresses } from "../../lib/model/node.ts";

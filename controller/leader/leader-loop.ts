@@ -1,11 +1,12 @@
 /** Connects the state machine in leader.ts to the API server, and reports its events to the controller. */
+
 import { LeaseLoop, type LeaseLoopDeps } from "../../lib/kube/lease-loop.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import { MARK_PODS_ANNOTATION } from "../../lib/model/dead-nodes.ts";
-import { asInteger, asText, fields, type Json, parseMeta } from "../../lib/model/decode.ts";
+import type { Json } from "../../lib/model/decode.ts";
+import { type LeaderLease, parseLeaderLease } from "../../lib/model/leader-lease.ts";
 import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "../../lib/model/speaker-lease.ts";
 import { microTime } from "../../lib/model/text.ts";
-import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
+import { assertNever } from "../../lib/runtime/errors.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import {
@@ -15,14 +16,10 @@ import {
   type LeaderCall,
   type LeaderEvent,
   type LeaderInput,
-  type LeaderLease,
   type LeaderState,
   type LeaderTiming,
   stepLeader,
 } from "./leader.ts";
-
-/** The Lease of the controllers, in Berth's namespace. */
-export const LEADER_LEASE = "berth-controller";
 
 const LEASE_API_VERSION = "coordination.k8s.io/v1";
 const callsCounter = counter("berth_leader_calls_total", "API requests for leader election, by purpose and outcome.", [
@@ -171,19 +168,4 @@ export function buildLeaseWrite(
     default:
       return assertNever(call);
   }
-}
-
-/** Extracts the fields that the election uses. Throws "bad-object" if the object is not a Lease. */
-export function parseLeaderLease(raw: Json): LeaderLease {
-  const meta = parseMeta(raw);
-  const spec = fields(fields(raw)["spec"]);
-  if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
-  const markPods = meta.annotations[MARK_PODS_ANNOTATION];
-  return {
-    resourceVersion: meta.resourceVersion,
-    holder: asText(spec["holderIdentity"]) ?? "",
-    transitions: asInteger(spec["leaseTransitions"]) ?? 0,
-    renewTime: asText(spec["renewTime"]) ?? "",
-    ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
-  };
 }

@@ -10,9 +10,10 @@
  * twice: each allocation creates a VirtualIP object named after the address, and the API server refuses duplicate
  * names.
  */
+
 import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts";
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
-import type { MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
+import type { LeaderLease } from "../../lib/model/leader-lease.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
@@ -41,19 +42,6 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
 const JITTER = 0.2;
-
-/** The fields of the Lease that the election uses. */
-export interface LeaderLease {
-  readonly resourceVersion: string;
-  /** "" when it was released. */
-  readonly holder: string;
-  /** The Lease's `spec.leaseTransitions`: how often its holder has changed. */
-  readonly transitions: number;
-  /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
-  readonly renewTime: string;
-  /** For diagnosis only. Absent if markPodsNotReady is off. */
-  readonly markPods?: Exclude<MarkPodsStatus, "false">;
-}
 
 export type LeaderCall =
   | { readonly type: "read" }

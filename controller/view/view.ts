@@ -2,13 +2,14 @@
  * The input for the CLI and the web UI: a snapshot of the cluster's objects and the state that the controller derives
  * from them.
  */
+
 import type { IPPool } from "../../lib/model/ip-pool.ts";
+import type { LeaderLease } from "../../lib/model/leader-lease.ts";
 import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { PlanContext } from "../ipam/context.ts";
-import type { LeaderLease } from "../leader/leader.ts";
 
 /** The web UI's port, on 127.0.0.1 of each controller pod. */
 export const WEB_UI_PORT = 7474;

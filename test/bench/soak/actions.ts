@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { LEADER_LEASE } from "../../../controller/leader/leader-loop.ts";
+import { LEADER_LEASE } from "../../../lib/model/leader-lease.ts";
 import { isSamePod } from "../../../lib/model/speaker-lease.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";

@@ -2,8 +2,9 @@
  * If etcd is restored to just before the leader's last renewal, the next renewal reuses that resource version. A
  * follower could then mistake a renewed Lease for an unchanged one.
  */
+
 import { expect, test } from "@jest/globals";
-import { parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
+import { parseLeaderLease } from "../../../lib/model/leader-lease.ts";
 import { IS_FULL } from "../../scale.ts";
 import {
   HEALTHY_NETWORK,

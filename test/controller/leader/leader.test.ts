@@ -5,10 +5,10 @@ import {
   isLeading,
   type LeaderEffect,
   type LeaderInput,
-  type LeaderLease,
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
+import type { LeaderLease } from "../../../lib/model/leader-lease.ts";
 import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./simulation.ts";
 
 type At = readonly [now: number, input: LeaderInput];

@@ -11,8 +11,9 @@ import {
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
-import { buildLeaseWrite, parseLeaderLease } from "../../../controller/leader/leader-loop.ts";
+import { buildLeaseWrite } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
+import { parseLeaderLease } from "../../../lib/model/leader-lease.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { MemoryApi } from "../../lib/kube/memory-api.ts";
 

@@ -1,0 +1,35 @@
+/** The Lease on which the controllers elect their leader. */
+import { BerthError } from "../runtime/errors.ts";
+import { MARK_PODS_ANNOTATION, type MarkPodsStatus } from "./dead-nodes.ts";
+import { asInteger, asText, fields, type Json, parseMeta } from "./decode.ts";
+
+/** The Lease's name, in Berth's namespace. */
+export const LEADER_LEASE = "berth-controller";
+
+/** The fields of the Lease that the election uses. */
+export interface LeaderLease {
+  readonly resourceVersion: string;
+  /** "" when it was released. */
+  readonly holder: string;
+  /** The Lease's `spec.leaseTransitions`: how often its holder has changed. */
+  readonly transitions: number;
+  /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
+  readonly renewTime: string;
+  /** For diagnosis only. Absent if markPodsNotReady is off. */
+  readonly markPods?: Exclude<MarkPodsStatus, "false">;
+}
+
+/** Extracts the fields that the election uses. Throws "bad-object" if the object is not a Lease. */
+export function parseLeaderLease(raw: Json): LeaderLease {
+  const meta = parseMeta(raw);
+  const spec = fields(fields(raw)["spec"]);
+  if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
+  const markPods = meta.annotations[MARK_PODS_ANNOTATION];
+  return {
+    resourceVersion: meta.resourceVersion,
+    holder: asText(spec["holderIdentity"]) ?? "",
+    transitions: asInteger(spec["leaseTransitions"]) ?? 0,
+    renewTime: asText(spec["renewTime"]) ?? "",
+    ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
+  };
+}
