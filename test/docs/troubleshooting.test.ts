@@ -11,7 +11,7 @@ const page = readPage("troubleshooting.md");
 // The status page and the chart's hook have capitalised words that are not reasons.
 const paths = globSync("{controller,speaker}/**/*.ts", {
   cwd: root,
-  exclude: ["controller/{chart-pools,view}/**"],
+  exclude: ["controller/{chart-pools,view,web-ui}/**"],
 });
 
 /**
