@@ -30,8 +30,8 @@ const LARGE = 65_536;
 const FREE = 64;
 const WARM_UP = 2_000;
 
-interface Stage {
-  readonly ledger: Allocations;
+interface Fixture {
+  readonly allocations: Allocations;
   readonly pools: Pools;
   /** The addresses of the large pool that are in use. */
   readonly used: Ip[];
@@ -42,49 +42,49 @@ interface Stage {
 export type OtherPools = "full" | "refusing";
 
 export function measureAllocation(samples: number, others: OtherPools): Measurement {
-  const stage = build(others);
+  const fixture = build(others);
   const values: number[] = [];
   for (let at = 0; at < WARM_UP + samples; at++) {
     const service = serviceOf(at);
     const started = performance.now();
-    const given = allocate(stage, service);
+    const assigned = allocate(fixture, service);
     const tookUs = (performance.now() - started) * 1_000;
-    if (given.length !== 2) throw new Error(`expected 2 allocated addresses, got ${given.length}`);
-    if (at >= WARM_UP) values.push(tookUs / given.length);
-    settle(stage, given);
+    if (assigned.length !== 2) throw new Error(`expected 2 allocated addresses, got ${assigned.length}`);
+    if (at >= WARM_UP) values.push(tookUs / assigned.length);
+    replaceAddresses(fixture, assigned);
   }
-  return { samples: values, also: { pools: POOLS, inUse: stage.ledger.vips.size } };
+  return { samples: values, also: { pools: POOLS, inUse: fixture.allocations.vips.size } };
 }
 
-function allocate({ ledger, pools }: Stage, service: Service): readonly Ip[] {
-  const world = { allocations: ledger, pools, namespaceLabels: () => undefined };
+function allocate({ allocations, pools }: Fixture, service: Service): readonly Ip[] {
+  const context = { allocations, pools, namespaceLabels: () => undefined };
   const { effects } = planService({
     key: serviceKey(service.meta),
     service,
-    context: world,
+    context,
     classLess: true,
     wallMs: 0,
   });
-  const given = effects.flatMap((effect) => (effect.type === "create-vip" ? [ipOf(effect.spec.address)] : []));
-  for (const ip of given) beginCreation(ledger, ip, serviceKey(service.meta));
-  return given;
+  const assigned = effects.flatMap((effect) => (effect.type === "create-vip" ? [ipOf(effect.spec.address)] : []));
+  for (const ip of assigned) beginCreation(allocations, ip, serviceKey(service.meta));
+  return assigned;
 }
 
 /** Keeps the assigned addresses, and releases a random other address of the large pool to make up for them. */
-function settle({ ledger, used, random }: Stage, given: readonly Ip[]): void {
-  for (const ip of given) {
-    setVip(ledger, virtualIpName(ip), vipOf(ip));
-    endCreation(ledger, ip);
+function replaceAddresses({ allocations, used, random }: Fixture, assigned: readonly Ip[]): void {
+  for (const ip of assigned) {
+    setVip(allocations, virtualIpName(ip), vipOf(ip));
+    endCreation(allocations, ip);
     if (ip.family === 6) continue;
     const at = Math.floor(random() * used.length);
-    const gone = used[at];
-    if (gone !== undefined) setVip(ledger, virtualIpName(gone), undefined);
+    const released = used[at];
+    if (released !== undefined) setVip(allocations, virtualIpName(released), undefined);
     used[at] = ip;
   }
 }
 
-function build(others: OtherPools): Stage {
-  const ledger = createAllocations();
+function build(others: OtherPools): Fixture {
+  const allocations = createAllocations();
   const random = seededRandom(1);
   let pools: Pools = new Map();
   const add = (name: string, addresses: readonly string[], rule: JsonObject = {}): void => {
@@ -111,9 +111,9 @@ function build(others: OtherPools): Stage {
   while (holes.size < FREE) holes.add(Math.floor(random() * LARGE));
   const used: Ip[] = [];
   for (let at = 0; at < LARGE; at++) if (!holes.has(at)) used.push({ family: 4, value: first + BigInt(at) });
-  for (const ip of [...inUse, ...used]) setVip(ledger, virtualIpName(ip), vipOf(ip));
-  setPools(ledger, activePools(pools));
-  return { ledger, pools, used, random };
+  for (const ip of [...inUse, ...used]) setVip(allocations, virtualIpName(ip), vipOf(ip));
+  setPools(allocations, activePools(pools));
+  return { allocations, pools, used, random };
 }
 
 function vipOf(ip: Ip) {

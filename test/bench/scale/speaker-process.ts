@@ -49,7 +49,7 @@ async function measureEvents(shape: Shape): Promise<void> {
 }
 
 /**
- * "death" lasts from the failure detector's verdict on a holder until this node has told its worker to announce the
+ * "death" lasts from the failure detector's verdict on a holder until this node has sent its worker the
  * addresses for which it is the successor. "lease-expiry" is the step in which the dead node's Lease expires.
  */
 async function measureDeaths(cluster: Cluster, shape: Shape): Promise<void> {
