@@ -2,10 +2,12 @@
  * Run in an empty network namespace. Redirects all TCP connections for 10.0.0.0/24 to a local proxy, runs `doctor` with
  * each of the argument lists, and prints a ProxiedRun for each as JSON. Only one of the two addresses is announced.
  */
+
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { HEALTHY_CLUSTER, service, slice, vip } from "./fixtures.ts";
+import { service, slice, vip } from "../objects.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 export interface ProxiedRun {
@@ -36,8 +38,8 @@ try {
   await program.cluster("kubeconfig", {
     ...HEALTHY_CLUSTER,
     services: [
-      service("web", { ip: "10.0.0.10", told: ["Assigned", ""] }),
-      service("api", { ip: "10.0.0.11", told: ["Assigned", ""] }),
+      service("web", { ip: "10.0.0.10", condition: ["Assigned", ""] }),
+      service("api", { ip: "10.0.0.11", condition: ["Assigned", ""] }),
     ],
     virtualips: [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "api")],
     endpointslices: [slice("web", "n1"), slice("api", "n1")],

@@ -1,4 +1,5 @@
 /** Tests what the plugin reports about addresses that are announced by BGP. */
+
 import { describe, expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { addConnections, chooseTargets, describeConnections } from "../../cli/doctor/connections.ts";
@@ -18,20 +19,8 @@ import { BGP_ANNOTATION } from "../../lib/model/bgp/report.ts";
 import { NO_LAYER2 } from "../../lib/model/bgp/rules.ts";
 import { fields, items, type Json } from "../../lib/model/decode.ts";
 import { l2RulesJson } from "../../lib/model/selector.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  loadSubject,
-  node,
-  observe,
-  pool,
-  service,
-  slice,
-  speaker,
-  vip,
-} from "./fixtures.ts";
+import { controller, node, pool, service, slice, speaker, vip } from "../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, observe } from "./fixtures.ts";
 
 /** Outside the nodes' subnet. */
 const ADDRESS = "192.0.2.10";
@@ -67,7 +56,9 @@ const CLUSTER: Lists = {
   ...bgpPool({}),
   ...reports({}, {}),
   bgppeers: [peer()],
-  services: [service("web", { ip: ADDRESS, told: ["Assigned", ""], spec: { ports: [{ port: 80, nodePort: 30080 }] } })],
+  services: [
+    service("web", { ip: ADDRESS, condition: ["Assigned", ""], spec: { ports: [{ port: 80, nodePort: 30080 }] } }),
+  ],
 };
 const LAYER2_POOL = { ippools: [pool("lan", ["192.0.2.10-192.0.2.20"])], virtualips: [vip(ADDRESS, "web")] };
 

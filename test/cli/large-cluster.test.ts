@@ -1,4 +1,5 @@
 /** Tests that the plugin's output stays short and correct in a cluster in which most nodes are outside layer 2. */
+
 import { expect, test } from "@jest/globals";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { checkHolder } from "../../cli/explain/holder.ts";
@@ -6,18 +7,8 @@ import { renderStatus } from "../../cli/output/status.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
 import { LAYER2_KEY, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  loadSubject,
-  node,
-  observe,
-  pool,
-  speaker,
-  vip,
-} from "./fixtures.ts";
+import { controller, node, pool, speaker, vip } from "../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, observe } from "./fixtures.ts";
 
 const NAMES = Array.from({ length: 1_000 }, (_, index) => `n${index + 1}`);
 const EDGE = { role: "edge" };

@@ -1,11 +1,13 @@
 /** What `explain` and `doctor` report about addresses that stay assigned although something is wrong with them. */
+
 import { expect, test } from "@jest/globals";
 import { readCluster } from "../../cli/cluster/read.ts";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
 import { fields } from "../../lib/model/decode.ts";
-import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, node, pool, service, vip } from "./fixtures.ts";
+import { node, pool, service, vip } from "../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject } from "./fixtures.ts";
 
 async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
   const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
@@ -39,7 +41,7 @@ test.each([
 ])("explain reports a sharing key on two addresses, and names %s", async (name, request) => {
   const annotations = { "berth.dev/sharing-key": "dns", ...request };
   const services = [
-    service("web", { annotations, ip: "10.0.0.10", told: ["Assigned", ""] }),
+    service("web", { annotations, ip: "10.0.0.10", condition: ["Assigned", ""] }),
     service("dns", { annotations, spec: { ports: [{ port: 53 }] } }),
   ];
   const virtualips = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns")]

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, expect } from "@jest/globals";
 import { packageVersion } from "../../scripts/image/names.ts";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, service, vip } from "./fixtures.ts";
+import { service, vip } from "../objects.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 let program: CliRunner;

@@ -2,11 +2,13 @@
  * Tests the CLI in a terminal: completion in real shells, and the progress display. Needs root to run the shells from
  * the cache.
  */
+
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { runOrThrow } from "../lab/host/run.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
-import { HEALTHY_CLUSTER, vip } from "./fixtures.ts";
+import { vip } from "../objects.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 let program: CliRunner;

@@ -1,8 +1,10 @@
 /** Tests common user errors. Each must produce one message with a remedy, and the right exit code. */
+
 import { mkdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect } from "@jest/globals";
 import { longTest } from "../long-test.ts";
-import { HEALTHY_CLUSTER, service } from "./fixtures.ts";
+import { service } from "../objects.ts";
+import { HEALTHY_CLUSTER } from "./fixtures.ts";
 import { CliRunner } from "./program.ts";
 
 /** The user name of a controller pod. */

@@ -15,7 +15,7 @@ import { parseRenewal } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { clientOf } from "../lib/kube/memory-api.ts";
-import { assigned, noCache, poolOf, serviceOf, vipOf } from "./objects.ts";
+import { assigned, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
 
 type Answer = (verb: string, path: string, body: Json | undefined) => Json;
 

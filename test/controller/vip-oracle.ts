@@ -8,7 +8,7 @@ import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../../lib/model/service.ts";
 import { parseVirtualIP, usedByText, type VirtualIP, type VirtualIPService } from "../../lib/model/virtual-ip.ts";
 import type { MemoryApi } from "../lib/kube/memory-api.ts";
-import { must } from "./objects.ts";
+import { must } from "../objects.ts";
 
 /** Matches Berth's record of one address in a Service's condition. */
 const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?$/;

@@ -13,8 +13,8 @@ import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts
 import { INTERFACES_ANNOTATION, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
 import { silentLogger as log } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { serviceBody } from "../../controller/scenarios/service-body.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
+import { serviceBody } from "../../objects.ts";
 import {
   addressOf,
   BGP_RULES,

@@ -1,4 +1,5 @@
 /** Tests what `status`, `explain` and `doctor` report about ready endpoints on a node that seems dead. */
+
 import { describe, expect, test } from "@jest/globals";
 import { withEndpointsOnDeadNodes } from "../../../cli/cluster/dead-nodes.ts";
 import { readCluster } from "../../../cli/cluster/read.ts";
@@ -10,20 +11,8 @@ import { buildStatus } from "../../../controller/view/status.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  node,
-  noSleep,
-  observe,
-  type ServiceParts,
-  service,
-  slice,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { controller, node, type ServiceParts, service, slice, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, noSleep, observe } from "../fixtures.ts";
 
 const ago = (ms: number): string => new Date(Date.now() - ms).toISOString();
 const gone = (reporter: string, ...nodes: readonly string[]) => ({
@@ -31,7 +20,7 @@ const gone = (reporter: string, ...nodes: readonly string[]) => ({
 });
 const segment = (name: string) => ({ "berth.dev/segments": JSON.stringify({ eth0: name }) });
 const web = (parts: ServiceParts = {}, name = "web"): Json =>
-  service(name, { ip: "10.0.0.10", told: ["Assigned", "10.0.0.10 from IPPool lan"], ...parts });
+  service(name, { ip: "10.0.0.10", condition: ["Assigned", "10.0.0.10 from IPPool lan"], ...parts });
 
 interface Situation {
   /** The time since n2's speaker renewed its Lease. */

@@ -1,10 +1,11 @@
 /** Tests that lists are read page by page, with the real client and a fake API server. */
+
 import { afterEach, describe, expect, test } from "@jest/globals";
 import { listItems } from "../../../cli/cluster/read.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
 import { type Json, parseMeta } from "../../../lib/model/decode.ts";
 import { type FakeServer, json, startFakeServer } from "../../lib/kube/fake-server.ts";
-import { service } from "../fixtures.ts";
+import { service } from "../../objects.ts";
 
 describe("paged lists", () => {
   let server: FakeServer;

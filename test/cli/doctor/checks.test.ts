@@ -1,4 +1,5 @@
 /** Tests the problems that `doctor` finds and the remedies that it suggests. */
+
 import { expect, test } from "@jest/globals";
 import { readCluster } from "../../../cli/cluster/read.ts";
 import { type ClusterEnvironment, dataPlaneHints, runChecks } from "../../../cli/doctor/checks.ts";
@@ -6,18 +7,8 @@ import { readClusterEnvironment } from "../../../cli/doctor/read.ts";
 import { renderFindings } from "../../../cli/doctor/render.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  node,
-  observe,
-  pool,
-  service,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { controller, node, pool, service, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, observe } from "../fixtures.ts";
 
 const running = (name: string, image = "", env: readonly string[] = []) => ({
   daemonSets: [{ name, images: [image], env }],
@@ -39,7 +30,7 @@ async function faults(changes: Lists, environment: Partial<ClusterEnvironment> =
 }
 
 const written = (writer: string, ip = "10.0.0.10", spec: object = {}): Json =>
-  service("web", { ip, writer, spec, told: ["Assigned", "10.0.0.10 from IPPool lan"] });
+  service("web", { ip, writer, spec, condition: ["Assigned", "10.0.0.10 from IPPool lan"] });
 
 test.each([
   ["kube-system/cilium", /Cilium.*devices/],

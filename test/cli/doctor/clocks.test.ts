@@ -1,4 +1,5 @@
 /** Tests that the commands judge speakers and controllers by their renewals, whatever the clocks say. */
+
 import { expect, test } from "@jest/globals";
 import { observeCluster } from "../../../cli/cluster/dead-nodes.ts";
 import { runChecks } from "../../../cli/doctor/checks.ts";
@@ -8,7 +9,8 @@ import { rebalance } from "../../../cli/write/rebalance.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import { buildStatus } from "../../../controller/view/status.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import { controller, fakeApiFor, HEALTHY_CLUSTER, node, speaker, vip } from "../fixtures.ts";
+import { controller, node, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER } from "../fixtures.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const RENEWAL_INTERVAL_MS = 3_500;

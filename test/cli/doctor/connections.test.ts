@@ -8,25 +8,15 @@ import { addConnections, chooseTargets, describeConnections } from "../../../cli
 import { failure } from "../../../cli/doctor/finding.ts";
 import { checkReachability } from "../../../cli/doctor/reachability.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  loadSubject,
-  node,
-  pod,
-  service,
-  slice,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { controller, node, pod, service, slice, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject } from "../fixtures.ts";
 
 const nodeAt = (name: string, address: string) => ({
   ...fields(node(name)),
   status: { conditions: [{ type: "Ready", status: "True" }], addresses: [{ type: "InternalIP", address }] },
 });
-const assigned = (name: string, spec: object, ip = "10.0.0.10") => service(name, { ip, spec, told: ["Assigned", ""] });
+const assigned = (name: string, spec: object, ip = "10.0.0.10") =>
+  service(name, { ip, spec, condition: ["Assigned", ""] });
 
 describe("interprets", () => {
   const CONNECTED: Attempt = { outcome: "connected", text: "connected" };

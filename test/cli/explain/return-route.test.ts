@@ -1,8 +1,10 @@
 /** Tests the check that replies to clients leave through the announcing interface. */
+
 import { describe, expect, test } from "@jest/globals";
 import type { Link } from "../../../cli/explain/explanation.ts";
 import { returnRouteLinks } from "../../../cli/explain/return-route.ts";
-import { HEALTHY_CLUSTER, loadSubject, speaker, type VipParts, vip } from "../fixtures.ts";
+import { speaker, type VipParts, vip } from "../../objects.ts";
+import { HEALTHY_CLUSTER, loadSubject } from "../fixtures.ts";
 
 const V4 = "10.0.0.10";
 const V6 = "fd00::10";

@@ -1,4 +1,5 @@
 /** Tests that `explain` names the step that fails and suggests a remedy. */
+
 import { describe, expect, test } from "@jest/globals";
 import { readCluster } from "../../../cli/cluster/read.ts";
 import { explainAddress } from "../../../cli/explain/address.ts";
@@ -6,20 +7,8 @@ import type { Explanation } from "../../../cli/explain/explanation.ts";
 import { ineligibilityMessage } from "../../../cli/explain/holder.ts";
 import { explainService } from "../../../cli/explain/service.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  loadSubject,
-  node,
-  pool,
-  type ServiceParts,
-  service,
-  slice,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { controller, node, pool, type ServiceParts, service, slice, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject } from "../fixtures.ts";
 
 async function explained(changes: Lists, text = "svc/web"): Promise<Explanation> {
   const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
@@ -33,7 +22,7 @@ const lines = ({ links }: Explanation, what: string): string =>
 
 const EXCLUDED = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };
 const without = (reason: string, message: string): Lists => ({
-  services: [service("web", { told: [reason, message] })],
+  services: [service("web", { condition: [reason, message] })],
   virtualips: [],
 });
 
@@ -153,11 +142,11 @@ describe("explain for a Service", () => {
   });
 
   const web = (parts: ServiceParts): Lists => ({
-    services: [service("web", { ip: "10.0.0.10", told: ["Assigned", ""], ...parts })],
+    services: [service("web", { ip: "10.0.0.10", condition: ["Assigned", ""], ...parts })],
   });
   const UNREADY = { "berth.dev/proxy-ready": "false" };
   test.each<readonly [string, Lists, string]>([
-    ["an unmet request", web({ told: ["RequestNotMet", OUTSIDE] }), OUTSIDE],
+    ["an unmet request", web({ condition: ["RequestNotMet", OUTSIDE] }), OUTSIDE],
     ["a misspelt annotation", web({ annotations: { "berth.dev/pol": "lan" } }), "berth.dev/pol"],
     [
       "a failure before a warning",
@@ -200,7 +189,7 @@ describe("explain for a Service", () => {
   });
 
   test("says that another program cleared the addresses", async () => {
-    const services = [service("web", { writer: "cilium-operator-lb-ipam", told: ["Assigned", ""] })];
+    const services = [service("web", { writer: "cilium-operator-lb-ipam", condition: ["Assigned", ""] })];
     expect(lines(await explained({ services }), "Status")).toBe('"cilium-operator-lb-ipam" cleared the addresses');
   });
 
@@ -213,7 +202,7 @@ describe("explain for a Service", () => {
     const annotations = { "metallb.io/address-pool": name };
     const chain = await explained({
       ippools: [pool("lan", ["10.0.0.0/28"]), pool("public", ["10.0.1.0/28"]), pool("x", ["10.0.3.0/99"])],
-      services: [service("web", { annotations, told: ["PoolNotFound", "not found"] })],
+      services: [service("web", { annotations, condition: ["PoolNotFound", "not found"] })],
       virtualips: [],
     });
     expect(lines(chain, "Address").split("\n").slice(1)).toEqual([

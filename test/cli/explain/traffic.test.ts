@@ -1,4 +1,5 @@
 /** Tests what `explain` says about source ranges, ports and endpoints, and what it says with few permissions. */
+
 import { describe, expect, test } from "@jest/globals";
 import { findBerthNamespace } from "../../../cli/cluster/read.ts";
 import { joinSubjectArguments } from "../../../cli/cluster/subject.ts";
@@ -7,18 +8,8 @@ import { explainSubject } from "../../../cli/explain/read.ts";
 import { renderExplanation } from "../../../cli/explain/render.ts";
 import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  node,
-  pod,
-  service,
-  slice,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { controller, node, pod, service, slice, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 /** A fake API that refuses the paths that match `forbidden`, and serves `objects` by name. */
 function apiFor(changes: Lists, forbidden = /^$/, objects: JsonObject = {}): Session["api"] {
@@ -36,7 +27,7 @@ async function explain(api: Session["api"], subject = "web"): Promise<string> {
 }
 
 const web = (spec: object, annotations = {}): Lists => ({
-  services: [service("web", { ip: "10.0.0.10", told: ["Assigned", "10.0.0.10"], spec, annotations })],
+  services: [service("web", { ip: "10.0.0.10", condition: ["Assigned", "10.0.0.10"], spec, annotations })],
 });
 const target = (targetPort: number | string) => web({ ports: [{ port: 80, targetPort, nodePort: 30080 }] });
 const sliceWith = (changes: JsonObject): Json => ({ ...fields(slice("web", "n2")), ...changes });
@@ -141,7 +132,7 @@ describe("with access to one namespace", () => {
   });
 
   test("concludes with the Service's condition", async () => {
-    const services = [service("web", { told: ["PoolExhausted", "No free addresses"] })];
+    const services = [service("web", { condition: ["PoolExhausted", "No free addresses"] })];
     expect(await explain(apiFor({ services }, OUTSIDE_NAMESPACE))).toMatch(/→ No free addresses$/);
   });
 

@@ -1,9 +1,10 @@
 /** Feeds the imported objects to the real controller and checks that every Service keeps its address. */
+
 import { expect, test } from "@jest/globals";
 import { importFrom, type Product } from "../../../cli/import/import.ts";
 import { fields, type Json, texts } from "../../../lib/model/decode.ts";
-import type { ServiceBodyOptions } from "../../controller/scenarios/service-body.ts";
 import { TestCluster } from "../../controller/scenarios/test-cluster.ts";
+import type { ServiceBodyOptions } from "../../objects.ts";
 
 interface Migration {
   readonly product: Product;

@@ -1,4 +1,5 @@
 /** Tests where `import` finds another load balancer's configuration. */
+
 import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -10,7 +11,8 @@ import { formatImportSummary } from "../../../cli/import/summary.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
-import { fakeApiFor, service } from "../fixtures.ts";
+import { service } from "../../objects.ts";
+import { fakeApiFor } from "../fixtures.ts";
 import { daemonSet } from "./objects.ts";
 
 const POOL = { metadata: { name: "home", namespace: "metallb-system" }, spec: { addresses: ["10.0.0.10-10.0.0.20"] } };

@@ -1,9 +1,11 @@
 /** Runs the bundled CLI, and checks which namespaces `status` shows. */
+
 import { afterAll, beforeAll, expect } from "@jest/globals";
 import type { Status } from "../../../controller/view/status.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { longTest } from "../../long-test.ts";
-import { HEALTHY_CLUSTER, service, vip } from "../fixtures.ts";
+import { service, vip } from "../../objects.ts";
+import { HEALTHY_CLUSTER } from "../fixtures.ts";
 import { CliRunner } from "../program.ts";
 
 const inShop = (object: Json): Json => JSON.parse(JSON.stringify(object).replaceAll('"default"', '"shop"'));
@@ -14,7 +16,7 @@ let program: CliRunner;
 
 beforeAll(async () => {
   program = await CliRunner.build();
-  const pending = service("new", { told: ["PoolExhausted", "full"] });
+  const pending = service("new", { condition: ["PoolExhausted", "full"] });
   await program.cluster("kubeconfig", {
     ...HEALTHY_CLUSTER,
     virtualips: [vip("10.0.0.10", "web", { holder: "n1" }), inShop(vip("10.0.0.11", "cart", { holder: "n1" }))],

@@ -1,4 +1,5 @@
 /** Tests the CLI's output. */
+
 import { describe, expect, test } from "@jest/globals";
 import { parseSubject } from "../../../cli/cluster/subject.ts";
 import { watchMoves } from "../../../cli/commands/watch.ts";
@@ -9,19 +10,8 @@ import { detectMove, formatMove } from "../../../controller/view/moves.ts";
 import { buildStatus } from "../../../controller/view/status.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { must } from "../../controller/objects.ts";
-import {
-  controller,
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  loadSubject,
-  node,
-  pool,
-  service,
-  speaker,
-  type VipParts,
-  vip,
-} from "../fixtures.ts";
+import { controller, must, node, pool, service, speaker, type VipParts, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, loadSubject } from "../fixtures.ts";
 
 const NOW_MS = Date.parse("2026-01-01T00:03:12Z");
 const noColour = (_: string, text: string): string => text;
@@ -47,7 +37,7 @@ test("status: lists problems first, each with a remedy", async () => {
   const lists = {
     ...HEALTHY_CLUSTER,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"]), pool("large", ["fd00::/64"])],
-    services: [service("web", { told: ["PoolExhausted", "full"] }), service("new")],
+    services: [service("web", { condition: ["PoolExhausted", "full"] }), service("new")],
     nodes: [node("n1"), node("n2"), node("n3")],
     leases: [speaker("n1"), speaker("n2", 300_000), controller(300_000)],
   };
@@ -73,7 +63,7 @@ test("status: leaves no cell empty for an address that was never announced", asy
 });
 
 describe("status: a pending Service without a class or Berth's condition", () => {
-  const assigned = { ip: "10.0.0.10", told: ["Assigned", ""] } as const;
+  const assigned = { ip: "10.0.0.10", condition: ["Assigned", ""] } as const;
   const spec = { loadBalancerClass: "berth.dev/l2" };
   const problemsBeside = async (...others: readonly Json[]) => {
     const { snapshot } = await loadSubject({ ...HEALTHY_CLUSTER, services: [service("theirs"), ...others] }, "theirs");

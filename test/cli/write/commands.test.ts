@@ -1,21 +1,13 @@
 /** Tests what move, drain, undrain, pin and renumber write to the cluster and print. */
+
 import { describe, expect, test } from "@jest/globals";
 import type { Session } from "../../../cli/connect/session.ts";
 import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } from "../../../cli/write/commands.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import {
-  fakeApiFor,
-  HEALTHY_CLUSTER,
-  type Lists,
-  node,
-  pool,
-  type ServiceParts,
-  service,
-  speaker,
-  vip,
-} from "../fixtures.ts";
+import { node, pool, type ServiceParts, service, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 /** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
 function createSession(
@@ -141,7 +133,7 @@ test("renumber: moves Services that are outside the pool, unless they request th
   const named = service("named", {
     ip: "10.0.0.11",
     annotations: { "berth.dev/ips": "10.0.0.11" },
-    told: ["Assigned", ""],
+    condition: ["Assigned", ""],
   });
   const changes = {
     ippools: [pool("lan", ["192.168.5.10-192.168.5.20"])],
@@ -191,7 +183,7 @@ test.each<readonly [string, ServiceParts]>([
   ["another address", { annotations: { "berth.dev/ips": "10.0.0.11" } }],
   ["another address in spec.loadBalancerIP", { spec: { loadBalancerIP: "10.0.0.11" } }],
   ["an unparsable address", { annotations: { "berth.dev/ips": "10.0.0.x" } }],
-  ["another pool", { annotations: { "berth.dev/pool": "wan" }, told: ["RequestNotMet", ""] }],
+  ["another pool", { annotations: { "berth.dev/pool": "wan" }, condition: ["RequestNotMet", ""] }],
 ])("pin: skips and reports a Service that requests %s", async (_, parts) => {
   const { session, written, printed, print } = createSession({
     services: [service("web", { ip: "10.0.0.10", ...parts })],

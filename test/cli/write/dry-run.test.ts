@@ -1,8 +1,10 @@
 /** Runs the bundled CLI with --dry-run, and checks what it prints and which write requests the API server receives. */
+
 import { afterAll, beforeAll, expect } from "@jest/globals";
 import type { FakeServer } from "../../lib/kube/fake-server.ts";
 import { longTest } from "../../long-test.ts";
-import { HEALTHY_CLUSTER, node, pool } from "../fixtures.ts";
+import { node, pool } from "../../objects.ts";
+import { HEALTHY_CLUSTER } from "../fixtures.ts";
 import { CliRunner } from "../program.ts";
 
 /** The Service's address is no longer in its pool. */

@@ -2,7 +2,8 @@ import { expect, test } from "@jest/globals";
 import { rebalance } from "../../../cli/write/rebalance.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import { fakeApiFor, HEALTHY_CLUSTER, type Lists, node, slice, speaker, vip } from "../fixtures.ts";
+import { node, slice, speaker, vip } from "../../objects.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const keeping = (name: string, instance = `${name}/1`): Json =>

@@ -11,7 +11,7 @@ import { parseConditions } from "../../../lib/model/conditions.ts";
 import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { must, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
+import { must, noCache, poolOf, serviceOf, vipOf } from "../../objects.ts";
 
 const ip = (text: string): Ip => {
   const parsed = parseIp(text);

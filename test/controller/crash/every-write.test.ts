@@ -6,8 +6,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
+import { must } from "../../objects.ts";
 import { IS_FULL } from "../../scale.ts";
-import { must } from "../objects.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 import { findVipErrors } from "../vip-oracle.ts";
 import {

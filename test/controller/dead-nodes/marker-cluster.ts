@@ -13,7 +13,7 @@ import { silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeTime } from "../../lib/kube/fakes.ts";
 import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
-import { must } from "../objects.ts";
+import { must } from "../../objects.ts";
 
 const NODES = "/api/v1/nodes";
 const PODS = "/api/v1/namespaces/default/pods";

@@ -3,7 +3,7 @@ import { admitEvent, type EventLimiter, initialEventLimiter } from "../../../con
 import type { Warning } from "../../../controller/events/warning.ts";
 import { warningEvent } from "../../../controller/events/warning.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import { poolOf, serviceOf } from "../objects.ts";
+import { poolOf, serviceOf } from "../../objects.ts";
 
 describe("warning events", () => {
   const warning = (message: string): Warning => ({

@@ -1,7 +1,7 @@
 import { expect, test } from "@jest/globals";
 import { vipReminders } from "../../../controller/events/ongoing-warnings.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
-import { vipOf } from "../objects.ts";
+import { vipOf } from "../../objects.ts";
 
 const HOUR_MS = 3_600_000;
 const SINCE = "2026-01-01T00:00:00Z";

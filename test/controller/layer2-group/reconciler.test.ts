@@ -9,7 +9,7 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
 import { clientOf } from "../../lib/kube/memory-api.ts";
-import { must, noCache } from "../objects.ts";
+import { must, noCache } from "../../objects.ts";
 
 const LAYER2 = { addresses: ["10.0.0.0/28"] };
 const INVALID_BGP = { addresses: ["fd99::9-fd99::1"], bgp: {} };

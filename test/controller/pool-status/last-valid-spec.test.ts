@@ -10,7 +10,7 @@ import { fields } from "../../../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { clientOf } from "../../lib/kube/memory-api.ts";
-import { must, noCache } from "../objects.ts";
+import { must, noCache } from "../../objects.ts";
 
 const GOOD = ["10.0.0.0/28"];
 const BAD = ["fd99::9-fd99::1"];

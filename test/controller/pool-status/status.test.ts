@@ -5,7 +5,7 @@ import { planPoolStatus } from "../../../controller/pool-status/status.ts";
 import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
-import { must, poolOf, serviceOf, vipOf } from "../objects.ts";
+import { must, poolOf, serviceOf, vipOf } from "../../objects.ts";
 
 describe("pool status", () => {
   const NOW = "2026-03-01T00:00:00.000Z";

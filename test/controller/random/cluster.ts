@@ -5,8 +5,8 @@ import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
 import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
+import { must } from "../../objects.ts";
 import type { ControllerProcess } from "../crash/simulation.ts";
-import { must } from "../objects.ts";
 
 export const CORE = "/api/v1";
 export const BERTH = "/apis/berth.dev/v1alpha1";

@@ -7,7 +7,7 @@ import type { IPPool } from "../../../lib/model/ip-pool.ts";
 import { parseNamespace } from "../../../lib/model/namespace.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import type { StoredEvent } from "../../lib/kube/memory-api.ts";
-import { must } from "../objects.ts";
+import { must } from "../../objects.ts";
 import { findOwningPool, findVipErrors } from "../vip-oracle.ts";
 import {
   berthConditionOf,

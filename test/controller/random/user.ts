@@ -1,8 +1,8 @@
 /** The actions of Service owners in a random run. */
 import type { JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service, serviceKey } from "../../../lib/model/service.ts";
+import { must } from "../../objects.ts";
 import { pick, randomBelow } from "../crash/random-choice.ts";
-import { must } from "../objects.ts";
 import { CORE, create, FOREIGN_CLASS, FOREIGN_IP, patch, type RandomRun, SERVICE_KEYS } from "./cluster.ts";
 
 const EXPOSE = ["public", "public", "private"];

@@ -2,6 +2,7 @@
  * A test cluster for scenarios: perform a user's actions, let the cluster settle, and check what the user sees. It runs
  * the real controller against an in-memory API server, with simulated time.
  */
+
 import { setImmediate as settled } from "node:timers/promises";
 import type { Warning } from "../../../controller/events/warning.ts";
 import { fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
@@ -11,9 +12,8 @@ import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
+import { must, type ServiceBodyOptions, serviceBody } from "../../objects.ts";
 import { ControllerProcess, WALL_START_MS } from "../crash/simulation.ts";
-import { must } from "../objects.ts";
-import { type ServiceBodyOptions, serviceBody } from "./service-body.ts";
 
 const CORE = "/api/v1";
 const BERTH = "/apis/berth.dev/v1alpha1";

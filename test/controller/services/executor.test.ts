@@ -8,7 +8,7 @@ import { type ExecutorDeps, executePlan } from "../../../controller/services/exe
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
-import { must, serviceOf } from "../objects.ts";
+import { must, serviceOf } from "../../objects.ts";
 
 const PATH = "/apis/berth.dev/v1alpha1/virtualips";
 const NAME = "10.0.0.1";

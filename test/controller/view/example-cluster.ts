@@ -1,8 +1,10 @@
 /** A cluster with both modes and some faults, for the status page's layout tests and its screenshots in docs/. */
+
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
-import { HEALTHY_CLUSTER, node, pool, service, vip } from "../../cli/fixtures.ts";
+import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
+import { node, pool, service, vip } from "../../objects.ts";
 import { type ServedPage, servePage } from "../web-ui/page-server.ts";
 import { bgpSpeaker, notAnnounced, withSpec } from "./fixtures.ts";
 
@@ -34,8 +36,8 @@ function heldBy(name: string, epoch = 1, reason = "first-holder"): JsonObject {
 const ingress = (ip: string, status: JsonObject) =>
   address(ip, "lan", { "ingress-nginx/ingress-nginx-controller": [80, 443] }, {}, status);
 
-function pendingService(namespace: string, name: string, told: readonly [string, string]): Json {
-  const object = fields(service(name, { told }));
+function pendingService(namespace: string, name: string, condition: readonly [string, string]): Json {
+  const object = fields(service(name, { condition }));
   return { ...object, metadata: { name, namespace, uid: name } };
 }
 

@@ -1,9 +1,10 @@
 /** Raw API objects for the tests of `status` and the status page. */
+
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
-import { speaker, vip } from "../../cli/fixtures.ts";
+import { speaker, vip } from "../../objects.ts";
 
 export function withSpec(object: Json, spec: JsonObject): Json {
   return { ...fields(object), spec: { ...fields(fields(object)["spec"]), ...spec } };

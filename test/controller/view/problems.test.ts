@@ -1,19 +1,12 @@
 /** Tests that `status` reports each cause once, and says why an address is not announced. */
+
 import { describe, expect, test } from "@jest/globals";
 import { renderStatus } from "../../../cli/output/status.ts";
 import { formatAffected } from "../../../controller/view/problems.ts";
 import { buildStatus, formatAnnouncers, type Status } from "../../../controller/view/status.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import {
-  controller,
-  HEALTHY_CLUSTER,
-  type Lists,
-  loadSubject,
-  pool,
-  service,
-  speaker,
-  vip,
-} from "../../cli/fixtures.ts";
+import { HEALTHY_CLUSTER, type Lists, loadSubject } from "../../cli/fixtures.ts";
+import { controller, pool, service, speaker, vip } from "../../objects.ts";
 import { bgpSpeaker, bgpVip, notAnnounced, withSpec } from "./fixtures.ts";
 
 const DOWN = { peer: "router", address: "10.0.0.1", reason: "Unreachable", message: "no response" };
@@ -114,7 +107,7 @@ describe("addresses with the same cause share a problem", () => {
 
 describe("pending Services", () => {
   const pending = (reason: string, message: string) =>
-    ["a", "b"].map((name) => service(name, { told: [reason, message] }));
+    ["a", "b"].map((name) => service(name, { condition: [reason, message] }));
   const invalidPool = {
     ...fields(pool("lan", ["10.0.0.9-10.0.0.1"])),
     status: { conditions: [{ type: "Ready", status: "False", message: "swap the two addresses" }] },
@@ -136,8 +129,10 @@ describe("pending Services", () => {
   });
 
   test("get a row, unless they keep an earlier address", async () => {
-    const told = ["AddressInUse", "taken"] as const;
-    const status = await statusOf({ services: [service("web", { ip: "10.0.0.10", told }), service("new", { told })] });
+    const condition = ["AddressInUse", "taken"] as const;
+    const status = await statusOf({
+      services: [service("web", { ip: "10.0.0.10", condition }), service("new", { condition })],
+    });
     expect(status.pendingServices).toEqual([{ service: "default/new", ports: "80/TCP", status: "AddressInUse" }]);
     expect(render(status)).toMatch(/^<pending> +default\/new +AddressInUse /m);
   });

@@ -7,7 +7,7 @@ import {
   type LeaseReads,
   recordLeaseRead,
 } from "../../../controller/vips/release.ts";
-import { serviceOf, vipOf } from "../objects.ts";
+import { serviceOf, vipOf } from "../../objects.ts";
 
 const OLD = { finalizers: ["berth.dev/held"] };
 

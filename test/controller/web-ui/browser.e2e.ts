@@ -1,7 +1,9 @@
 /** Tests the status page in a browser: content, keyboard use, small and large screens, and light and dark themes. */
+
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
-import { HEALTHY_CLUSTER, node, pool, service, speaker, vip } from "../../cli/fixtures.ts";
+import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
+import { node, pool, service, speaker, vip } from "../../objects.ts";
 import { serveExampleCluster } from "../view/example-cluster.ts";
 import { notAnnounced } from "../view/fixtures.ts";
 import { Chromium } from "./chromium.ts";
@@ -58,12 +60,12 @@ test.each([360, 1440])("lists the BGP sessions, and says why one is down, in %i 
 
 test("renders user input as text and fetches nothing from other origins", async () => {
   const evil = "<img src=x onerror=document.title='taken'><b>";
-  const told = ["PoolExhausted", evil] as const;
+  const condition = ["PoolExhausted", evil] as const;
   shown = await servePage({
     ...HEALTHY_CLUSTER,
     ippools: [pool(evil, ["10.0.0.10"])],
     virtualips: [vip("10.0.0.10", evil, { holder: evil })],
-    services: [service(evil, { told })],
+    services: [service(evil, { condition })],
     nodes: [node(evil)],
     leases: [speaker(evil)],
   });
@@ -221,7 +223,7 @@ test.each([
       ),
     ),
     nodes: [node("n1"), node(long)],
-    services: [service("web", { told: ["PoolExhausted", long] })],
+    services: [service("web", { condition: ["PoolExhausted", long] })],
   });
   shown.change("virtualips", vip("10.1.0.1", long, { holder: "n2", epoch: 2 }));
   await browser.open(shown.url, { width, scheme });

@@ -9,7 +9,8 @@ import { fields, type Json } from "../../../lib/model/decode.ts";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
-import { fakeApiFor, type Lists, vip } from "../../cli/fixtures.ts";
+import { fakeApiFor, type Lists } from "../../cli/fixtures.ts";
+import { vip } from "../../objects.ts";
 
 export interface ServedPage {
   readonly url: string;

@@ -1,10 +1,12 @@
 /** Tests the data that the status page receives, and which requests the server accepts. */
+
 import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
 import { describeMoveReason } from "../../../controller/view/move-reasons.ts";
 import type { PageState } from "../../../controller/web-ui/page-state.ts";
 import { MOVE_REASONS } from "../../../speaker/layer2/reasons.ts";
-import { controller, HEALTHY_CLUSTER, node, pool, speaker, vip } from "../../cli/fixtures.ts";
+import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
+import { controller, node, pool, speaker, vip } from "../../objects.ts";
 import { type ServedPage, servePage, vipAfterFailover } from "./page-server.ts";
 
 let shown: ServedPage | undefined;

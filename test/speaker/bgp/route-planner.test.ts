@@ -5,7 +5,7 @@ import { seededRandom } from "../../../lib/runtime/random.ts";
 import { RoutePlanner } from "../../../speaker/bgp/route-planner.ts";
 import type { OwnNode } from "../../../speaker/bgp/routes.ts";
 import { mergeServiceSlices, type ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
-import { must } from "../../controller/objects.ts";
+import { must } from "../../objects.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const SERVICES = ["a", "b", "c"];

@@ -7,7 +7,7 @@ import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { RoutePlanner } from "../../../speaker/bgp/route-planner.ts";
 import type { RoutePlan } from "../../../speaker/bgp/routes.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
-import { must } from "../../controller/objects.ts";
+import { must } from "../../objects.ts";
 
 const rack = (name: string) => ({ matchLabels: { rack: name } });
 

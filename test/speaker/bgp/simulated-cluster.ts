@@ -5,8 +5,8 @@ import { fields, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { needsReset, type SessionConfig, sessionKey } from "../../../speaker/bgp/engine.ts";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
-import { must } from "../../controller/objects.ts";
 import { BgpCluster } from "../../controller/scenarios/bgp/bgp-cluster.ts";
+import { must } from "../../objects.ts";
 import { ADDRESS, Harness, HEALTHY, nextUpdate } from "./speaker-harness.ts";
 
 const STEP_MS = 500;

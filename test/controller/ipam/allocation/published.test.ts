@@ -7,7 +7,7 @@ import {
 } from "../../../../controller/ipam/allocation/published.ts";
 import { formatIp } from "../../../../lib/address/ip.ts";
 import { ip } from "../../../lib/address/text.ts";
-import { assigned, serviceOf } from "../../objects.ts";
+import { assigned, serviceOf } from "../../../objects.ts";
 
 describe("published addresses", () => {
   test("parses the condition message back, even when it includes problems", () => {

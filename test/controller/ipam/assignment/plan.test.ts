@@ -18,7 +18,7 @@ import { type Service, serviceKey } from "../../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPSpec } from "../../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../../lib/runtime/errors.ts";
 import { ip } from "../../../lib/address/text.ts";
-import { assigned, CLEANUP_FINALIZER, poolOf, serviceOf, vipOf } from "../../objects.ts";
+import { assigned, CLEANUP_FINALIZER, poolOf, serviceOf, vipOf } from "../../../objects.ts";
 
 interface Scene {
   readonly service: Service | undefined;

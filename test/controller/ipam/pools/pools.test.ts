@@ -18,7 +18,7 @@ import { type Family, formatIp, type Ip } from "../../../../lib/address/ip.ts";
 import type { IPPool } from "../../../../lib/model/ip-pool.ts";
 import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { ip } from "../../../lib/address/text.ts";
-import { poolOf } from "../../objects.ts";
+import { poolOf } from "../../../objects.ts";
 
 function poolsOf(...all: readonly IPPool[]): Pools {
   return all.reduce((pools: Pools, pool) => setPool(pools, pool.meta.name, pool), new Map());

@@ -6,7 +6,7 @@ import { poolOrderFor } from "../../../../controller/ipam/rules/pool-rules.ts";
 import { type IPPool, parseIPPool } from "../../../../lib/model/ip-pool.ts";
 import { matchesSelector } from "../../../../lib/model/selector.ts";
 import { seededRandom } from "../../../../lib/runtime/random.ts";
-import { must, serviceOf } from "../../objects.ts";
+import { must, serviceOf } from "../../../objects.ts";
 
 describe("selecting pools by Service labels", () => {
   const NAMES = ["team", "tier", "zone"];

@@ -5,7 +5,7 @@ import type { PeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
 import { parsePeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
 import { BGP_ANNOTATION, type SessionReport, serializeBgpReport } from "../../../../lib/model/bgp/report.ts";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import { must } from "../../objects.ts";
+import { must } from "../../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const PEERS = "/apis/berth.dev/v1alpha1/bgppeers";

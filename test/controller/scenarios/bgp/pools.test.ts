@@ -5,7 +5,7 @@ import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../../lib/model/ip-pool.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../../../../lib/model/next-addresses.ts";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
-import { must } from "../../objects.ts";
+import { must } from "../../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { ADDRESS, announcingCluster } from "./bgp-cluster.ts";
 

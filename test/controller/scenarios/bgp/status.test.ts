@@ -2,7 +2,7 @@
 import { describe, expect, test } from "@jest/globals";
 import type { SessionReport } from "../../../../lib/model/bgp/report.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
-import { must } from "../../objects.ts";
+import { must } from "../../../objects.ts";
 import { ADDRESS, announcingCluster, type BgpCluster, DOWN, UP } from "./bgp-cluster.ts";
 
 const announced = (cluster: BgpCluster) => cluster.vipCondition(ADDRESS, "Announced");

@@ -1,8 +1,9 @@
 /** Tests addresses that turn out to be in use by hosts outside the cluster. */
+
 import { describe, expect, test } from "@jest/globals";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { clearForeignHost, FOREIGN_MAC, reportForeignHost } from "../foreign-host.ts";
-import type { ServiceBodyOptions } from "../service-body.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const MINUTE = 60_000;

@@ -1,6 +1,7 @@
 /** What happens to an address that is no longer in its pool. */
+
 import { expect, test } from "@jest/globals";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 async function served(wish: ServiceBodyOptions = {}): Promise<TestCluster> {

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { parseService } from "../../../../lib/model/service.ts";
+import { must } from "../../../objects.ts";
 import { injectFault, stopFault } from "../../crash/faults.ts";
-import { must } from "../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 interface Scenario {

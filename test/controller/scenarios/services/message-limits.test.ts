@@ -6,7 +6,7 @@ import { activePools, type Pools, setPool } from "../../../../controller/ipam/po
 import { planPoolStatus } from "../../../../controller/pool-status/status.ts";
 import { fields } from "../../../../lib/model/decode.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
-import { must, poolOf } from "../../objects.ts";
+import { must, poolOf } from "../../../objects.ts";
 import { conditionsOf, TestCluster } from "../test-cluster.ts";
 
 const STATUS = schemaOf(readCrd("ippool.yaml")).properties?.["status"];

@@ -2,8 +2,9 @@
  * Tests that every reason is accurate and names the field, the value and a remedy. docs/troubleshooting.md has the
  * list.
  */
+
 import { describe, expect, test } from "@jest/globals";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const BOTH = ["IPv4", "IPv6"] as const;

@@ -1,7 +1,8 @@
 /** Tests combinations of request annotations and fields, and empty requests. docs/pools.md has the table. */
+
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const BOTH: ServiceBodyOptions = { families: ["IPv4", "IPv6"], policy: "PreferDualStack" };

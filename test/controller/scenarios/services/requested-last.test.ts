@@ -1,6 +1,7 @@
 /** An address that a pending Service requests is allocated to other Services only as a last resort. */
+
 import { expect, test } from "@jest/globals";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 /** `any` is older than `dns`, and both wait for a pool. */

@@ -2,9 +2,10 @@
  * Tests joining a shared address that another pool now contains. The new pool's rules apply, because the same write
  * moves the address to it.
  */
+
 import { describe, expect, test } from "@jest/globals";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };

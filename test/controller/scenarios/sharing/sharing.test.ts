@@ -1,6 +1,7 @@
 /** Tests several Services sharing one address. */
+
 import { describe, expect, test } from "@jest/globals";
-import type { ServiceBodyOptions } from "../service-body.ts";
+import type { ServiceBodyOptions } from "../../../objects.ts";
 import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };

@@ -8,7 +8,7 @@ import { failoverDurationMs, StateReporter } from "../../../../speaker/layer2/io
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
 import type { BrokenPath } from "../../../../speaker/layer2/peers/broken-paths.ts";
 import { onVerdict } from "../../../../speaker/layer2/peers/verdicts.ts";
-import { vipOf } from "../../../controller/objects.ts";
+import { vipOf } from "../../../objects.ts";
 import { record } from "../node/startup-inputs.ts";
 
 const BROKEN: BrokenPath = { instance: "i-n2", sinceMs: 0, untilMs: 30_000, count: 0, isReported: false };
