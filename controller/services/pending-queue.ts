@@ -10,7 +10,7 @@
  *
  * The queue can be large, so it is mutated in place. It uses no clock: the same calls give the same results.
  */
-import { addToIndex, type NameIndex, removeFromIndex } from "../ipam/allocation/name-index.ts";
+import { addToIndex, type NameIndex, removeFromIndex } from "../../lib/collections/name-index.ts";
 
 export interface PendingService {
   /** `namespace/name`. */

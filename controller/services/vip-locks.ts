@@ -1,3 +1,5 @@
+import { addToIndex, type NameIndex, removeFromIndex } from "../../lib/collections/name-index.ts";
+
 /**
  * Serialises the Service reconciles that write to the same VirtualIP (the custom resource for one allocated address).
  * The API server accepts only one of several writes based on the same version, so with hundreds of Services on one
@@ -10,13 +12,13 @@ export class VipLocks {
    */
   readonly #lockOwners = new Map<string, string>();
   /** The Services that wait for each VirtualIP, by VirtualIP name. Bounded by the number of Services. */
-  readonly #waiting = new Map<string, Set<string>>();
+  readonly #waiting: NameIndex = new Map();
   /**
    * When a VirtualIP is unlocked, `release` wakes the first Service that waits for it. This maps each woken Service to
    * those VirtualIPs. If the Service's reconcile does not lock them after all, the next waiting Service must still be
    * woken. Bounded by the number of Services.
    */
-  readonly #woken = new Map<string, Set<string>>();
+  readonly #woken: NameIndex = new Map();
 
   clear(): void {
     this.#lockOwners.clear();
@@ -30,7 +32,7 @@ export class VipLocks {
    */
   tryAcquire(key: string, names: readonly string[]): boolean {
     const busy = names.find((name) => this.#lockOwners.has(name));
-    if (busy !== undefined) addToSet(this.#waiting, busy, key);
+    if (busy !== undefined) addToIndex(this.#waiting, busy, key);
     else for (const name of names) this.#lockOwners.set(name, key);
     return busy === undefined;
   }
@@ -45,17 +47,11 @@ export class VipLocks {
       names.add(name);
     }
     return [...names].flatMap((name) => {
-      const waiting = this.#waiting.get(name);
-      const [next] = waiting ?? [];
+      const [next] = this.#waiting.get(name) ?? [];
       if (next === undefined || this.#lockOwners.has(name)) return [];
-      waiting?.delete(next);
-      if (waiting?.size === 0) this.#waiting.delete(name);
-      addToSet(this.#woken, next, name);
+      removeFromIndex(this.#waiting, name, next);
+      addToIndex(this.#woken, next, name);
       return [next];
     });
   }
-}
-
-function addToSet(sets: Map<string, Set<string>>, key: string, value: string): void {
-  sets.set(key, (sets.get(key) ?? new Set()).add(value));
 }

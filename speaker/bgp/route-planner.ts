@@ -2,6 +2,9 @@
  * Keeps a node's RoutePlan up to date. It plans again only the addresses that a change can affect, and the plan keeps its
  * identity unless one of their routes has changed. Mutated in place.
  */
+
+import type { NameIndex } from "../../lib/collections/name-index.ts";
+import { addToIndex, removeFromIndex } from "../../lib/collections/name-index.ts";
 import type { BGPPeer } from "../../lib/model/bgp/peer.ts";
 import { selectorLabelKeys } from "../../lib/model/selector.ts";
 import { serviceKey } from "../../lib/model/service.ts";
@@ -21,7 +24,7 @@ export class RoutePlanner {
   /** By name. Only those with a `bgp` block. */
   readonly #vips = new Map<string, VirtualIP>();
   /** The names of each Service's VirtualIPs, by `namespace/name`. */
-  readonly #namesByService = new Map<string, readonly string[]>();
+  readonly #namesByService: NameIndex = new Map();
   /** The keys of the node labels that any route's selector has ever used. */
   readonly #selectedLabels = new Set<string>();
   readonly #addressPlans = new Map<string, AddressPlan>();
@@ -40,11 +43,7 @@ export class RoutePlanner {
   setVip(name: string, vip: VirtualIP | undefined): boolean {
     const before = this.#vips.get(name);
     if (before === undefined && vip?.bgp === undefined) return false;
-    for (const service of before?.services.map(serviceKey) ?? []) {
-      const others = this.#namesOf(service).filter((other) => other !== name);
-      if (others.length === 0) this.#namesByService.delete(service);
-      else this.#namesByService.set(service, others);
-    }
+    for (const service of before?.services.map(serviceKey) ?? []) removeFromIndex(this.#namesByService, service, name);
     if (vip?.bgp === undefined) {
       this.#vips.delete(name);
       this.#stale.delete(name);
@@ -54,8 +53,7 @@ export class RoutePlanner {
     }
     this.#vips.set(name, vip);
     this.#stale.add(name);
-    for (const service of vip.services.map(serviceKey))
-      this.#namesByService.set(service, [...this.#namesOf(service), name]);
+    for (const service of vip.services.map(serviceKey)) addToIndex(this.#namesByService, service, name);
     for (const { nodeSelector } of vip.bgp.routes ?? [])
       for (const key of selectorLabelKeys(nodeSelector)) this.#selectedLabels.add(key);
     return true;
@@ -97,7 +95,7 @@ export class RoutePlanner {
   }
 
   #namesOf(service: string): readonly string[] {
-    return this.#namesByService.get(service) ?? [];
+    return [...(this.#namesByService.get(service) ?? [])];
   }
 
   #affectsAll(node: OwnNode, peers: readonly BGPPeer[]): boolean {

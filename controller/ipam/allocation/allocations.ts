@@ -11,13 +11,13 @@
  * state.
  */
 import { compareIps, type Family, type Ip, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { addToIndex, type NameIndex, removeFromIndex } from "../../../lib/collections/name-index.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
 import { type ActivePool, hasAddress } from "../pools/pools.ts";
 import { type Allocator, buildAllocator, findPoolSpace, markFree, markUsed, type PoolOrder } from "./allocator.ts";
-import { addToIndex, type NameIndex, removeFromIndex } from "./name-index.ts";
 import { type PoolUsage, updatePoolUsage } from "./pool-usage.ts";
 import { claimedIps, publishedAddresses } from "./published.ts";
 import { familyOfVipName, ipOfVipName, knownForeignMac } from "./vips.ts";
