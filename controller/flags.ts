@@ -1,7 +1,4 @@
-/**
- * The controller's command-line flags. Each can also be set by an environment variable. In the help text, "speakers"
- * are Berth's agents on the nodes, and a VirtualIP is the custom resource for one allocated address.
- */
+/** The controller's command-line flags. Each can also be set by an environment variable. */
 import { Command, Option } from "commander";
 import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";
 

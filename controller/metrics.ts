@@ -1,7 +1,4 @@
-/**
- * The controller's Prometheus metrics. A VirtualIP is the custom resource for one allocated address, and its holder is
- * the node that announces that address. A quarantined address is withheld from Services for a while.
- */
+/** The controller's Prometheus metrics. */
 import { counter, gauge, histogram } from "../lib/runtime/metrics.ts";
 
 export const reconciles = counter("berth_service_passes_total", "Service reconciles, by outcome", ["outcome"]);

@@ -24,7 +24,7 @@ export interface PeerStatusPlan {
   readonly status: JsonObject | undefined;
   /** The events for what has just gone wrong. */
   readonly warnings: readonly { readonly reason: string; readonly message: string }[];
-  /** All sessions that are down, of which the status lists only the first. */
+  /** All sessions that are down, of which the status lists only the first DOWN_SESSIONS_MAX. */
   readonly down: ReadonlySet<string>;
 }
 

@@ -33,7 +33,8 @@ import { planVipStatus } from "./vip-status.ts";
 const MIN_WRITE_INTERVAL_MS = 1_000;
 /**
  * Every speaker receives a BGPPeer's status, which lists the connected nodes. In a large cluster, the writes are spaced
- * out to keep this traffic near 2 MB/s.
+ * out to keep this traffic near 2 MB/s. With 1,000 nodes, each change sends 33 MB, so the status is written about every
+ * 15 s. Each node's reset, and a drained node's stepping in, can then take 20 s longer.
  */
 const PEER_STATUS_BYTES_PER_MS = 2_000;
 /** One new route changes the reports of all nodes, and one scan handles them together. */

@@ -22,7 +22,10 @@ interface Resource {
   readonly value: keyof ChartValues;
   readonly kind: string;
   readonly plural: string;
-  /** Marks an object as the chart's. The value is the object's name, so a copy under another name is not the chart's. */
+  /**
+   * Marks an object as the chart's. The value is the object's name, so a copy under another name is not the chart's.
+   * Only marked objects are ever deleted.
+   */
   readonly annotation: string;
   /** Runs the controller's checks that the CRD cannot express. */
   readonly check?: (object: Json) => readonly string[];

@@ -1,7 +1,4 @@
-/**
- * Decides which other objects must be reconciled when a pool or a VirtualIP (the custom resource for one allocated
- * address) changes.
- */
+/** Decides which other objects must be reconciled when a pool or a VirtualIP changes. */
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../ipam/allocation/allocations.ts";
@@ -13,9 +10,9 @@ import { reportedForeignMac } from "../ipam/allocation/vips.ts";
  * can share this address.
  */
 export function mayUnblockPending(before: VirtualIP | undefined, after: VirtualIP | undefined): boolean {
-  // A VirtualIP without Services will soon be deleted, unless it is in quarantine because a host outside the cluster
-  // uses the address. The deletion retries the waiting Services in order, so do not retry them now. The first Service
-  // could find the address still taken, and then lose it to a later Service.
+  // A VirtualIP without Services will soon be deleted, unless it is quarantined. The deletion retries the waiting
+  // Services in order, so do not retry them now. The first Service could find the address still taken, and then lose it
+  // to a later Service.
   if (after?.services.length === 0 && after.quarantine === undefined) return false;
   const remainingQuotas = new Set(quotaKeysOf(after));
   return (
@@ -57,9 +54,8 @@ function quotaKeysOf(vip: VirtualIP | undefined): readonly string[] {
 }
 
 /**
- * Serialises what decides which Services can share the address, including the MAC of any host outside the cluster that
- * uses it. Services can share an address only if they have the same "sharing key" annotation. Returns "" if the
- * VirtualIP has no such key.
+ * Serialises what decides which Services can share the address, including the MAC of any foreign host that uses it.
+ * Returns "" if the VirtualIP has no sharing key.
  */
 function sharingFingerprint(vip: VirtualIP | undefined): string {
   if (vip === undefined || (vip.sharingKey ?? "") === "") return "";

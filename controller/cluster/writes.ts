@@ -108,8 +108,8 @@ function finalizerRemovalPatch({ uid, resourceVersion, finalizers }: ObjectMeta,
 }
 
 /**
- * Uses server-side apply with a separate field manager for this condition. Berth's node agents write other conditions,
- * which must stay untouched.
+ * Uses server-side apply with a separate field manager for this condition. The speakers write other conditions, which
+ * must stay untouched.
  */
 export async function writeVipCondition(
   api: KubeApi,

@@ -8,7 +8,8 @@ import type { LeaseTracker } from "../leases/tracker.ts";
 
 /**
  * - "reported": a running speaker reports the node gone, and the node has renewed neither Lease since.
- * - "expired": both Leases have stopped. A node that has only lost the API server looks the same.
+ * - "expired": both Leases have stopped. A node that has only lost the API server looks the same, so pods are marked
+ *   only if the kubelet's port has stopped replying too.
  */
 export type Suspicion = "reported" | "expired";
 

@@ -17,6 +17,7 @@ export const markPatch: PodPatcher = (pod, ref, node, wallMs) => {
 /**
  * A kubelet normally restores the condition, but only after several seconds, and not always (kubernetes/kubernetes
  * issue 80968). After a reboot the rest of the pod's status is stale, so the mark stays until the kubelet replaces it.
+ * So does the mark of a pod whose containers or readiness gates are not ready.
  */
 export const undoPatch: PodPatcher = (pod, ref, node, wallMs) => {
   const { status, reason, message } = conditionOf(pod, "Ready");

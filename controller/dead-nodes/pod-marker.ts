@@ -1,7 +1,7 @@
 /**
- * Marks the pods of dead nodes not ready, and undoes the marks when a node returns. It runs on every replica, because
- * the active controller may have died with the node, and electing another takes 15 s. The writes are idempotent. The
- * work queue's keys are node names, and SCAN_KEY.
+ * Marks the pods of dead nodes not ready, and undoes the marks when a node renews a Lease and is Ready. It runs on
+ * every replica, because the active controller may have died with the node, and electing another takes 15 s. The writes
+ * are idempotent. The work queue's keys are node names, and SCAN_KEY.
  */
 
 import { ignoreNotFound } from "../../lib/kube/errors.ts";

@@ -1,9 +1,6 @@
 /**
  * Collects the warnings that `kubectl describe svc` should show for as long as they apply, which can be longer than the
  * one-hour lifetime of an event. Each becomes a "reminder": a warning with the time at which its event is next due.
- *
- * A speaker is Berth's agent on each node. It announces addresses and reports problems in the conditions of each
- * address's VirtualIP object.
  */
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import type { Service } from "../../lib/model/service.ts";
@@ -31,9 +28,8 @@ const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint", "NoPeer", "NoSession", "NoRoute"]);
 
 /**
- * The reminders for a Service that Berth manages. `plan` has the API writes and warnings that the current reconcile
- * decided on. If the Service is still pending, one reminder says why. The others come from unknown annotations and from
- * the plan's `notices`, which are warnings that do not prevent an assignment.
+ * The reminders for a Service that Berth manages. If the Service is still pending, one reminder says why. The others
+ * come from unknown annotations and from the plan's `notices`.
  */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unknownAnnotations = describeUnknownAnnotations(service);
@@ -49,7 +45,6 @@ export function serviceReminders(service: Service, plan: Plan, nowMs: number): r
       : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
   if (!plan.isPending) return otherReminders;
   const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
-  // The "prior note" is a suffix of the condition's message that lists addresses from a previous load balancer.
   const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const reason = written?.reason ?? existing?.reason ?? "Assigned";
   if (reason === "Assigned") return otherReminders;
@@ -79,15 +74,11 @@ export function vipReminders(vip: Pick<VirtualIP, "conditions">, nowMs: number, 
  * them periodically instead of on each change.
  */
 export function addressReminders(context: PlanContext, nowMs: number): ReadonlyMap<string, readonly Reminder[]> {
-  // Services with the same sharing key annotation ask to share one address. The key is "split" if they ended up on
-  // several addresses. `hasNotSharedEvent` means that the reconcile of one of those Services already warns about the
-  // split.
   const splits = findSplitKeys(context);
   const reminders = new Map<string, readonly Reminder[]>();
   for (const [name, vip] of context.allocations.vips) {
     const split = splits.get(name);
     const notShared = split?.hasNotSharedEvent === false ? { reason: "NotShared", message: split.message } : undefined;
-    // `addressWarning` applies if the address is no longer in its pool, or if the cluster itself uses it.
     const warnings = [addressWarning(vip, context), notShared].filter((warning) => warning !== undefined);
     if (warnings.length > 0)
       reminders.set(

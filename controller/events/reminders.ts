@@ -1,6 +1,7 @@
 /**
  * Schedules repeat events for problems that outlast an event's one-hour lifetime, so that `kubectl describe` always
- * shows the reason. Mutated in place and uses no clock: the same calls give the same results.
+ * shows the reason. If many addresses have problems at once, the rate limit can delay their events by up to an hour.
+ * Mutated in place and uses no clock: the same calls give the same results.
  */
 
 export interface Reminder {

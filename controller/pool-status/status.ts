@@ -1,14 +1,4 @@
-/**
- * Plans the status of an IPPool: its address counts and the conditions Ready, Mode, Retained and Quarantined.
- *
- * A `PoolEntry` is an IPPool with its compiled spec. While that spec is invalid, `fallbackSpec` is the last valid one,
- * and `effectiveConfig` is compiled from `fallbackSpec`.
- *
- * A "pool space" is the allocator's entry for a pool. It has the free addresses, and an `ActivePool` with these fields:
- * - `owned`: the pool's addresses, except those that an overlapping pool takes precedence for.
- * - `reserved`: the owned addresses that nodes, routers or foreign hosts use.
- * - `serviceCidrs`: the ClusterIP ranges that the pool overlaps.
- */
+/** Plans the status of an IPPool: its address counts and the conditions Ready, Mode, Retained and Quarantined. */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type AnnouncementMode, announcementMode, MODE_NAMES } from "../../lib/model/bgp/rules.ts";
@@ -129,7 +119,7 @@ function warningOf(
 /**
  * While the current spec is invalid, the last valid one is stored in the status, so that the next controller process
  * can keep using it. A valid pool needs no copy. Status writes are rate-limited, so a spec that was valid for less than
- * MIN_STATUS_INTERVAL_MS may never be stored, and the status then keeps an older valid spec.
+ * a second may never be stored, and the status then keeps an older valid spec.
  */
 function lastValidSpecToStore({ fallbackSpec }: PoolEntry): JsonObject | undefined {
   return fallbackSpec === undefined || byteLength(JSON.stringify(fallbackSpec.raw)) > MAX_LAST_VALID_SPEC_BYTES

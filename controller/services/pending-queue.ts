@@ -21,7 +21,7 @@ export interface PendingService {
    * Services with the same fingerprint get an address, or fail to, for the same reasons. "" matches no other Service.
    */
   readonly requestFingerprint: string;
-  /** The specific addresses that the Service requests, as names of VirtualIPs (objects named after their address). */
+  /** The specific addresses that the Service requests, as VirtualIP names. */
   readonly requestedVips: readonly string[];
 }
 

@@ -1,9 +1,9 @@
 import { addToIndex, type NameIndex, removeFromIndex } from "../../lib/collections/name-index.ts";
 
 /**
- * Serialises the Service reconciles that write to the same VirtualIP (the custom resource for one allocated address).
- * The API server accepts only one of several writes based on the same version, so with hundreds of Services on one
- * address most writes would otherwise be wasted. Mutated in place and uses no clock.
+ * Serialises the Service reconciles that write to the same VirtualIP. The API server accepts only one of several writes
+ * based on the same version, so with hundreds of Services on one address most writes would otherwise be wasted. Mutated
+ * in place and uses no clock.
  */
 export class VipLocks {
   /**

@@ -3,7 +3,8 @@
  * such a Node NotReady, kube-proxy keeps sending connections to its pods.
  *
  * This judges one snapshot and only warns. The controller, which sees Leases change over time, has its own rules for
- * marking pods.
+ * marking pods. It can take 15 s to notice a node that held no address or whose clock is off, and a node whose speaker
+ * had stopped before is missed.
  */
 import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";

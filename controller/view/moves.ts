@@ -1,7 +1,5 @@
 /**
- * Detects "moves": an address was allocated, was released, or changed its holder (the node that announces it in layer
- * 2) or the nodes that announce it by BGP. They are read from the address's VirtualIP object, whose `holder.epoch` is a
- * counter that rises with each change of holder.
+ * Detects "moves": an address was allocated, was released, or changed its holder or the nodes that announce it by BGP.
  */
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { describeMoveReason } from "./move-reasons.ts";

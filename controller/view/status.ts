@@ -100,10 +100,7 @@ export interface PendingRow {
 
 export interface NodeRow {
   readonly name: string;
-  /**
-   * The state of the speaker, Berth's agent on the node. "silent" means that the speaker's Lease has expired, and
-   * "missing" that no speaker holds a Lease for the node.
-   */
+  /** "silent" means that the speaker's Lease has expired, and "missing" that no speaker holds a Lease for the node. */
   readonly speaker: "runs" | "silent" | "missing";
   /** The number of addresses that the node announces in layer 2. */
   readonly holds: number;

@@ -18,11 +18,9 @@ export interface ClusterView {
   /** The namespace in which Berth is installed. */
   readonly namespace: string;
   readonly services: readonly Service[];
-  /** The custom resources for allocated addresses, one for each address. */
   readonly vips: readonly VirtualIP[];
   readonly pools: readonly IPPool[];
   readonly nodes: readonly Node[];
-  /** The Leases of the speakers, Berth's agents on the nodes. */
   readonly speakers: readonly SpeakerLease[];
   /** The controllers' leader election Lease. */
   readonly controller: LeaderLease | undefined;

@@ -1,9 +1,8 @@
 /**
- * Checks whether the holder of a released address is still alive. The holder is the node that announces the address,
- * and the controller deletes the address's VirtualIP object only once the holder has stopped announcing.
+ * Checks whether the holder of a released address is still alive. The controller deletes the VirtualIP only once the
+ * holder has stopped announcing.
  *
- * The check reads the holder's Node and the Lease of its speaker (Berth's agent on that node). Each node is checked at
- * most once every two seconds.
+ * The check reads the holder's Node and the Lease of its speaker. Each node is checked at most once every two seconds.
  */
 
 import { ignoreNotFound } from "../../lib/kube/errors.ts";

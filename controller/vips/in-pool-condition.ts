@@ -1,7 +1,6 @@
 /**
- * The InPool condition of a VirtualIP (the custom resource for one allocated address). It is False if the address's
- * IPPool was deleted, or edited so that it no longer contains the address. A VirtualIP to which that has never happened
- * does not get the condition.
+ * The InPool condition of a VirtualIP. It is False if the address's IPPool was deleted, or edited so that it no longer
+ * contains the address. A VirtualIP to which that has never happened does not get the condition.
  */
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../lib/model/conditions.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";

@@ -98,8 +98,8 @@ export class VipReconciler {
   }
 
   /**
-   * Whether a Service's status still lists ("claims") the address, although a user removed all Services from the
-   * VirtualIP. Such Services are enqueued so that they are added to it again.
+   * Whether a Service's status still claims the address, although a user removed all Services from the VirtualIP. Such
+   * Services are enqueued so that they are added to it again.
    */
   #isStillClaimed({ meta }: VirtualIP): boolean {
     const { allocations, services } = this.#cluster;

@@ -1,9 +1,8 @@
 /**
- * Decides when a VirtualIP (the custom resource for one allocated address) without Services may be deleted. The node
- * that announces the address is its holder. Deletion waits until the holder has stopped announcing, and no other
- * Service gets the address in the meantime. The holder counts as stopped if any of these is true:
+ * Decides when a VirtualIP without Services may be deleted. Deletion waits until the holder has stopped announcing, and
+ * no other Service gets the address in the meantime. The holder counts as stopped if any of these is true:
  * - `status.holder` names no node;
- * - the Lease of the holder's speaker (Berth's agent on that node) has expired;
+ * - the Lease of the holder's speaker has expired;
  * - the holder's Node is gone.
  *
  * Deletion also waits until no speaker with an unexpired Lease reports a BGP route to the address.
@@ -48,7 +47,7 @@ export type ReleaseDecision =
   | { readonly type: "stays" }
   /** The VirtualIP has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */
   | { readonly type: "remove-finalizer" }
-  /** The address is withheld because a host outside the cluster uses it. It is released when the quarantine ends. */
+  /** The address is released when the quarantine ends. */
   | { readonly type: "quarantined"; readonly quarantine: Quarantine }
   /**
    * The VirtualIP has no Services left, or is being deleted. It may be removed once its holder has stopped announcing.

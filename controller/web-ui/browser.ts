@@ -125,7 +125,6 @@ export class Browser {
     return link;
   }
 
-  /** `use` has one entry per IP family, in which `share` is the fraction of addresses in use. */
   #renderPool({ name, mode, addresses, use, warnings }: PagePool): DomElement {
     const bars = use.map(({ text, share }) => {
       const fill = this.#element("i", share === 1 ? "full" : "");
@@ -168,7 +167,6 @@ export class Browser {
     );
   }
 
-  /** A move is an address being allocated, released or taken over by another node. `what` and `why` describe it. */
   #renderMove({ atMs, address, services, what, why }: TimedMove): DomElement {
     return this.#element(
       "li",

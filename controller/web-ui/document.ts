@@ -1,7 +1,6 @@
 /**
  * The web UI's HTML, before the script fills it with data from the cluster. `#verdict` shows the number of problems,
- * and `#late` is the banner that appears when the data could not be refreshed. A "move" is a change of the node that
- * announces an address.
+ * and `#late` is the banner that appears when the data could not be refreshed.
  */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">

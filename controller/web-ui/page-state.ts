@@ -1,7 +1,4 @@
-/**
- * The data that the web UI shows: the output of `kubectl berth status` and the most recent "moves", in which an address
- * was allocated, released or taken over by another node.
- */
+/** The data that the web UI shows: the output of `kubectl berth status` and the most recent moves. */
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
 import { formatSessionRow } from "../view/bgp.ts";
 import type { Move } from "../view/moves.ts";

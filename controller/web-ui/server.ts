@@ -71,10 +71,7 @@ const ALLOWED_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i;
 export function startWebUi(source: WebUiSource): WebUi {
   const { watches, clock, log, port = WEB_UI_PORT } = source;
   const moveFinder = new MoveFinder();
-  /**
-   * The recent moves, newest first. A move is an address being allocated, released or taken over by another node.
-   * Bounded by MAX_MOVES.
-   */
+  /** The recent moves, newest first. Bounded by MAX_MOVES. */
   let moves: readonly TimedMove[] = [];
   /** Started when the page first shows a dead node, so that it costs nothing until then. */
   let slices: Informer<ReadyEndpoints> | undefined;
@@ -148,7 +145,6 @@ function currentPageState(
     nodes: nodes.list().flatMap(({ full }) => full ?? []),
     speakers: leases.list().flatMap(({ full }) => full ?? []),
     controller: lease,
-    /** The pools and allocated addresses, in the form that the controller's allocation code uses. */
     context: buildPlanContext({ ...watches, clock }),
     wallMs: clock.wallMs(),
     leaseAges: { controller: latestMs - changedMs, speakers: speakerAges },

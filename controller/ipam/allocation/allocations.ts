@@ -1,11 +1,9 @@
 /**
- * The allocation state: which addresses are in use, and by which Services. A VirtualIP is the custom resource for one
- * allocated address and is named after that address. A Service "claims" each address that its status lists. An address
- * is in use if it has a VirtualIP, if its VirtualIP is being created, or if a Service claims it.
+ * The allocation state: which addresses are in use, and by which Services. A Service "claims" each address that its
+ * status lists. An address is in use if it has a VirtualIP, if its VirtualIP is being created, or if a Service claims
+ * it.
  *
- * A "sharing key" is an annotation value that lets Services use the same address. A "foreign host" is a host outside
- * the cluster. An address is "quarantined" when it is withheld for a while because a foreign host uses it. `key` is a
- * Service's `namespace/name`.
+ * `key` is a Service's `namespace/name`.
  *
  * The state covers the whole cluster, so it is mutated in place. It uses no clock: the same updates give the same
  * state.
@@ -59,8 +57,8 @@ export interface Allocations {
    */
   readonly vipsByForeignMac: NameIndex;
   /**
-   * The pools in which proxy ARP is ruled out, as `pool/IPv4` or `pool/IPv6`. Berth's agents on the nodes probe free
-   * addresses with ARP or NDP. A proxy would reply for every address, so one unanswered probe shows that there is none.
+   * The pools in which proxy ARP is ruled out, as `pool/IPv4` or `pool/IPv6`. The speakers probe free addresses. A
+   * proxy would reply for every address, so one unanswered probe shows that there is none.
    */
   poolsWithUnansweredProbe: ReadonlySet<string>;
   /**

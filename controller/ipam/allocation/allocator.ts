@@ -2,10 +2,6 @@
  * Tracks the free addresses and chooses one for a Service: the lowest address of the first pool that has one. Finding
  * the pool of an address, allocating and releasing are O(log n) in the number of address ranges, whatever the size of
  * the pools.
- *
- * An `ActivePool` is an IPPool with overlaps resolved. An address that several IPPools list is `owned` by only one of
- * them. A pool's `allocatable` addresses are those that it owns, minus Service CIDRs and reserved addresses such as
- * those of nodes. An empty `IntervalSet` is `undefined`.
  */
 import type { Family, Ip } from "../../../lib/address/ip.ts";
 import { add, contains, type IntervalSet, lowest, remove, runs } from "../pools/interval-set.ts";
@@ -71,7 +67,6 @@ export interface Choice {
 /** Builds an allocator in which everything but `inUse` is free. O(n log n) in the pools and the addresses in use. */
 export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>): Allocator {
   const rangesOf = (family: Family): readonly PoolRange[] => {
-    // `runs` lists a set's contiguous address ranges.
     const all = pools.flatMap((pool, poolIndex) => runs(pool.owned[family]).map((run) => ({ ...run, poolIndex })));
     return all.sort((left, right) => (left.first < right.first ? -1 : 1));
   };

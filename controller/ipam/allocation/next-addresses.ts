@@ -1,7 +1,6 @@
 /**
- * Lists the addresses that will be allocated next, so that the speakers (Berth's agents on the nodes) can check in
- * advance, by ARP or NDP, whether a foreign host (one outside the cluster) uses them. The list is published in an
- * annotation of the controller's Lease.
+ * Lists the addresses that will be allocated next, so that the speakers can probe them for foreign hosts in advance.
+ * The list is published in an annotation of the controller's Lease.
  */
 import type { Family } from "../../../lib/address/ip.ts";
 import { usesLayer2 } from "../../../lib/model/bgp/rules.ts";
@@ -33,17 +32,15 @@ export function formatNextAddresses({ allocator, poolUsage }: Pick<Allocations, 
   const all = allocator.pools.flatMap((pool): readonly NextAddresses[] => {
     if (pool.deleting || !usesLayer2(pool)) return [];
     const free = findPoolSpace(allocator, pool.name)?.free;
-    // Reserved addresses are never allocated. `mac` is set on those that are reserved because a foreign host replied.
     const foreign = pool.reserved.filter(({ mac }) => mac !== undefined).map(({ ip }) => ip);
     const quarantined = [...(poolUsage.get(pool.name)?.quarantined ?? [])].flatMap((name) => ipOfVipName(name) ?? []);
     const rangesOf = (family: Family) => {
       const used = [...foreign, ...quarantined].filter((ip) => ip.family === family);
       const toProbe = used.reduce((set, { value }) => add(set, { first: value, last: value }), free?.[family]);
-      // A "run" is a range of consecutive addresses.
       return lowestRuns(toProbe, MAX_ADDRESSES, MAX_RANGES).map((run) => ({ family, ...run }));
     };
     const ranges = [...rangesOf(4), ...rangesOf(6)];
-    // `l2` has the pool's rules for which nodes and interfaces may announce its addresses, and therefore probe them.
+    // The nodes and interfaces that may announce the addresses also probe them.
     return ranges.length === 0 ? [] : [{ pool: pool.name, l2: pool.l2, ranges }];
   });
   return serializeNextAddresses(all, MAX_ANNOTATION_BYTES);

@@ -1,4 +1,4 @@
-/** Per-pool usage, derived from the VirtualIPs (one custom resource per allocated address) that refer to each pool. */
+/** Per-pool usage, derived from the VirtualIPs that refer to each pool. */
 import type { Family } from "../../../lib/address/ip.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { familyOfVipName } from "./vips.ts";
@@ -9,7 +9,7 @@ export interface PoolUsage {
   readonly names: Set<string>;
   /** Names of the VirtualIPs whose address is not in the pool, or no longer. */
   readonly outsidePool: Set<string>;
-  /** Names of the VirtualIPs whose address is withheld from Services because a host outside the cluster uses it. */
+  /** Names of the VirtualIPs whose address is quarantined. */
   readonly quarantined: Set<string>;
   /** The number of VirtualIPs that have a Service in each namespace. */
   readonly byNamespace: Map<string, number>;

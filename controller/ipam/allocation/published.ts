@@ -20,9 +20,8 @@ export interface PublishedAddress {
   readonly ip: Ip;
   readonly pool: string;
   /**
-   * A user requests a different address by setting the annotation `berth.dev/renumber` to a new value. This field holds
-   * the value of the last request that was fulfilled. It is "" if there was none, or if an older version of Berth wrote
-   * the message.
+   * The last value of `berth.dev/renumber` that was fulfilled. It is "" if there was none, or if an older version of
+   * Berth wrote the message.
    */
   readonly renumber: string;
   /**

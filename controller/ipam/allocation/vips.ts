@@ -41,8 +41,8 @@ export function reportedForeignMac(vip: VirtualIP): string | undefined {
 }
 
 /**
- * The MAC of the foreign host, or "" if there is none. Berth may have quarantined the address, that is, withheld it
- * from Services because of that host. The MAC then comes from the quarantine entry instead of the Conflict condition.
+ * The MAC of the foreign host, or "" if there is none. For a quarantined address, it comes from the quarantine entry
+ * instead of the Conflict condition.
  */
 export function knownForeignMac(vip: VirtualIP | undefined): string {
   if (vip === undefined) return "";

@@ -1,6 +1,6 @@
 /**
- * Warnings about an address that stays assigned to its Service despite a problem. Events and the CLI commands `kubectl
- * berth explain` and `doctor` use the same texts. To "renumber" is to give a Service a different address.
+ * Warnings about an address that stays assigned to its Service despite a problem. Events and the CLI commands
+ * `kubectl berth explain` and `doctor` use the same texts.
  */
 import { isProblemCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
@@ -36,9 +36,8 @@ export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | u
 }
 
 /**
- * The problem conditions that the speakers (Berth's agents on the nodes) have set on the VirtualIP. Omits NoInterface
- * for an address that is no longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would
- * not help.
+ * The problem conditions that the speakers have set on the VirtualIP. Omits NoInterface for an address that is no
+ * longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would not help.
  */
 export function problemsReportedBySpeakers(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>

@@ -1,10 +1,10 @@
 /**
- * Finds the address that a Service currently has, and what must happen to its VirtualIP. A VirtualIP is the custom
- * resource for one allocated address, and lists the Services that use it. Three sources can record the address. They
- * may disagree, since other programs can edit them. The first source with an address of the IP family wins:
+ * Finds the address that a Service currently has, and what must happen to its VirtualIP. Three sources can record the
+ * address. They may disagree, since other programs can edit them. The first source with an address of the IP family
+ * wins:
  *
- * 1. The addresses that Berth "published", that is, recorded in the Service's AddressAssigned condition. Clients use
- * them, so they must not change, whatever happened to the VirtualIP:
+ * 1. The addresses that Berth published in the Service's AddressAssigned condition. Clients use them, so they must not
+ * change, whatever happened to the VirtualIP:
  *    - `keep`: the VirtualIP lists the Service.
  *    - `await`: a user is deleting the VirtualIP. It is recreated once the object is gone.
  *    - `join`: the Service was removed from the VirtualIP.
@@ -16,9 +16,6 @@
  *
  * An address that now belongs to another Service is skipped. An address that satisfies the Service's request is
  * preferred to one that does not.
- *
- * A Service "claims" an address if its status lists it. Services can share an address if they have the same "sharing
- * key" annotation. A user requests a different address by setting the annotation `berth.dev/renumber` to a new value.
  */
 
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
@@ -49,7 +46,7 @@ export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
   /**
    * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
-   * so that clients may be using it. `pool` has the settings that the VirtualIP copies from its pool.
+   * so that clients may be using it.
    */
   | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
   /**
@@ -71,8 +68,8 @@ export type FamilyDecision = {
 } & (CurrentAddress | { readonly type: "none" });
 
 /**
- * The L2 rules say on which nodes and interfaces an address is announced. These defaults apply when the pool is gone:
- * the address is then announced on any interface that is connected to its subnet.
+ * These rules apply when the pool is gone: the address is then announced on any interface that is connected to its
+ * subnet.
  */
 const DEFAULT_L2_RULES: L2Rules = { interfaces: [], nodeSelector: undefined, preferred: [] };
 
@@ -203,10 +200,9 @@ function reclaim(
   const owner = ownerOf(context.allocations, ip);
   // The address has been assigned to a Service whose VirtualIP is still being created.
   if (owner.type === "creating") return undefined;
-  // A "claim" owner means that there is no VirtualIP, but the status of a Service lists the address.
   if (owner.type === "claim" && owner.claim.uid !== service.meta.uid) {
     // Of several Services that shared the address, the first to be reconciled creates the VirtualIP and the others join
-    // it. `sharers` holds the Services that have a sharing key or still share an address.
+    // it.
     const other = context.allocations.sharers.get(owner.claim.key);
     const isShared = record !== undefined && (sharingKey ?? "") !== "" && other?.sharingKey === sharingKey;
     const hadSharingConflict = record?.hasSharingConflict === true && owner.claim.hasSharingConflict;
@@ -214,7 +210,6 @@ function reclaim(
       return undefined;
   }
   if (owner.type === "vip") {
-    // A quarantined address is withheld from all Services, because a host outside the cluster uses it.
     if (owner.vip.quarantine !== undefined || isRejoinRefused(context, service, ip, record, owner.vip, sharingKey)) {
       return undefined;
     }
@@ -354,8 +349,7 @@ export function fulfilledRenumber(
 /**
  * Whether the Service can stay on this address. Editing a pool never forces a change. Only two things do:
  * - The Service explicitly requests another address or pool.
- * - A host outside the cluster is found using the address before any node has announced it. The address is then
- *   quarantined, which withholds it from all Services for a while.
+ * - A foreign host is found using the address before any node has announced it. The address is then quarantined.
  */
 export function satisfiesRequest(
   context: PlanContext,

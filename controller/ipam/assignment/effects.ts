@@ -1,7 +1,6 @@
 /**
- * The result of planning one Service: a list of "effects", the API calls and events that services/executor.ts performs in
- * order. A VirtualIP ("vip") is the custom resource for one allocated address. The "snapshot" is the cached state that
- * the plan was made from.
+ * The result of planning one Service: a list of effects that services/executor.ts performs in order. The "snapshot" is
+ * the cached state that the plan was made from.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
@@ -86,10 +85,7 @@ export interface Plan {
   readonly requestedVips?: readonly string[];
 }
 
-/**
- * The addresses whose VirtualIP the plan creates. The caller must mark them as in use before the first API call. Each
- * comes with its sharing key: Services that have the same key can share an address.
- */
+/** The addresses whose VirtualIP the plan creates. The caller must mark them as in use before the first API call. */
 export function plannedCreations(effects: readonly Effect[]) {
   return effects.flatMap((effect) => {
     const ip = effect.type === "create-vip" ? parseIp(effect.spec.address) : undefined;

@@ -1,16 +1,4 @@
-/**
- * Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state.
- *
- * Each allocated address has a VirtualIP object that lists its Services. A decision has one of these types:
- * - `keep`: the VirtualIP already lists this Service.
- * - `create`: the VirtualIP must be created.
- * - `join`: this Service must be added to an existing VirtualIP.
- * - `await`: the VirtualIP is being deleted, and can be recreated only afterwards.
- * - `none`: the Service gets no address.
- *
- * Services with the same "sharing key" annotation can use one address, and are called sharers. A user asks for a
- * different address by changing the berth.dev/renumber annotation. That is a "renumber" request.
- */
+/** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
@@ -83,10 +71,7 @@ function allocate(
 ): ReadonlyMap<Family, AllocationResult> {
   const result = new Map<Family, AllocationResult>();
   const kept = [...current].filter(([family]) => !families.includes(family));
-  /**
-   * A pool's quota limits the addresses per namespace. `decided` makes the addresses that were already chosen in this
-   * reconcile count towards the quota.
-   */
+  /** `decided` makes the addresses that were already chosen in this reconcile count towards the quota. */
   const currentContext = (): PlanContext => ({
     ...context,
     decided: uncountedAllocations(context, service, [...kept, ...result]),
@@ -173,8 +158,8 @@ function withRenumberPending(service: Service, decision: FamilyDecision, request
 }
 
 /**
- * Reports that a host outside the cluster uses an address that the Service keeps, or that the Services sharing it have
- * become incompatible. The address stays assigned in both cases.
+ * Reports that a foreign host uses an address that the Service keeps, or that the Services sharing it have become
+ * incompatible. The address stays assigned in both cases.
  */
 function withConflictProblem(
   context: PlanContext,
@@ -183,7 +168,6 @@ function withConflictProblem(
   sharingKey: string,
 ): FamilyDecision {
   if (decision.type !== "keep" && decision.type !== "join") return decision;
-  // "proxy-arp" means that the outside host seems to do proxy ARP, and so would reply for any other address too.
   const conflictDecision = evaluateConflict(context.allocations, decision.vip);
   const foreignHostMessage = describeConflict(conflictDecision, decision.vip);
   if (foreignHostMessage !== undefined) {
@@ -219,7 +203,6 @@ function toDecision(
 function mustWithholdAll(service: Service, decisions: readonly FamilyDecision[]): boolean {
   if (service.ipFamilyPolicy !== "RequireDualStack" || !decisions.some((decision) => decision.type === "none"))
     return false;
-  // The addresses in the Service's status that Berth, or an earlier load balancer, assigned.
   const existingIps = publishedAndPriorIps(service);
   return !decisions.every(({ family }) => existingIps.some((ip) => ip.family === family));
 }

@@ -13,8 +13,7 @@ import { type FamilyDecision, findCurrentAddress } from "./current-address.ts";
  * If a requested address is unavailable, the Service keeps its current address in the other family too. Otherwise the
  * Service would give up one address without getting the pair that the user asked for.
  *
- * There is one exception. The current address is still replaced if Berth must quarantine (block) it because a host
- * outside the cluster uses it.
+ * There is one exception. The current address is still replaced if Berth must quarantine it.
  */
 export function keepFamiliesTogether(
   context: PlanContext,
@@ -27,14 +26,11 @@ export function keepFamiliesTogether(
   if (unmet?.problem === undefined || ip === undefined) return decisions;
   const { reason } = unmet.problem;
   return decisions.map((decision): FamilyDecision => {
-    // A decision says which address the Service gets in one family. Type "none" gives it no address.
     if (decision.family === unmet.family || decision.type === "none") return decision;
     // Pass no request, to get the address that clients use now. With the request, the lookup could return a new address
     // that an interrupted reconcile allocated but never wrote to the status.
     const current = findCurrentAddress(context, service, decision.family, undefined);
     if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
-    // Type "keep" means that the address already has a VirtualIP object that lists the Service. `evaluateConflict`
-    // decides what to do if a host outside the cluster uses the address.
     if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;
     const message = `${formatIp(current.ip)} is kept until ${formatIp(ip)} is also available`;
     // Replace the decision with one for the current address, and report why the change is held back.

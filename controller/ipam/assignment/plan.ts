@@ -1,12 +1,8 @@
 /**
- * Plans the writes ("effects") for one Service from a snapshot of the cluster. Each allocated address has a VirtualIP
- * object that lists its Services. To assign an address, a plan writes the VirtualIP first and the Service's status
- * second. To release one, it clears the status first. The status therefore never shows an address that the Service does
- * not own. If a reconcile is interrupted after any effect, the next one completes the work, even in another process.
- *
- * To "publish" an address is to write it to the Service's status, where it also counts as that Service's "claim".
- * Services with the same "sharing key" annotation can use one address. A Service is "pending" while its request is not
- * fully met.
+ * Plans the effects for one Service from a snapshot of the cluster. To assign an address, a plan writes the VirtualIP
+ * first and the Service's status second. To release one, it clears the status first. The status therefore never shows
+ * an address that the Service does not own. If a reconcile is interrupted after any effect, the next one completes the
+ * work, even in another process.
  */
 
 import { formatIp, type Ip, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
@@ -61,19 +57,12 @@ export interface PlanInput {
   readonly context: PlanContext;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /**
-   * Unix time in milliseconds. Used to compute the end of a quarantine, during which an address is withheld because a
-   * host outside the cluster uses it.
-   */
+  /** Unix time in milliseconds. Used to compute the end of a quarantine. */
   readonly wallMs: number;
   /** Whether a pool that contains this address may be about to arrive. If absent, none is expected. */
   readonly mayGetPool?: (ip: Ip) => boolean;
 }
 
-/**
- * Besides the effects, a plan has an `outcome`. "released" means that the Service gives up its addresses, and
- * "not-ours" that Berth does not manage the Service and has nothing to clean up.
- */
 export function planService(input: PlanInput): Plan {
   const { service } = input;
   const stale = staleVips(input);
@@ -115,8 +104,6 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
   if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
     return { effects: [], outcome: "not-assigned", isPending: true };
   }
-  // There is one decision per IP family: "keep" the Service's VirtualIP, "create" one, "join" an existing one, or
-  // assign no address ("none"). "await" waits for a VirtualIP that is being deleted, to recreate it afterwards.
   const decisions = request.ok
     ? decideFamilies(context, service, request.value)
     : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
@@ -131,7 +118,6 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
   const condition = conditionOf(decisions, service, validRequest, context);
   const write = planStatusWrite(service, ingress, condition, context);
   const leftover = [...surplus, ...stale].filter((vip) => !kept.has(vip.meta.name));
-  // An address that turns out to be used by a host outside the cluster may have to be quarantined.
   const toQuarantine = leftover.filter((vip) => evaluateConflict(context.allocations, vip) === "quarantine");
   const key = serviceKey(service.meta);
   const removals = [
@@ -141,20 +127,17 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
     ),
     ...toQuarantine.flatMap((vip) => planQuarantine(vip, key, context, wallMs)),
   ];
-  // The "prior note" is a suffix of the condition's message that lists addresses left by another load balancer.
   const warn = condition.reason !== "Assigned" && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
   const effects: Effect[] = [
     ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
     ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
-    /** "Not shared" means that the Service has a sharing key but could not join another Service's address. */
     ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),
     ...lostAddressWarnings(decisions, service, sharingKey, context),
   ];
   const isPending = decisions.some((decision) => decision.problem !== undefined || decision.type === "await");
   const outcome = outcomeOf(condition);
-  // Notices warn about lasting behaviour that is intended but may surprise the user.
   const notices = request.ok
     ? [
         ...notSharedNotices(decisions, service, request.value, context),
@@ -248,7 +231,6 @@ function ingressWithoutAddress(service: Service, context: PlanContext): readonly
     const ip = parseIp(entry.ip);
     if (!ip.ok) return true;
     const owner = ownerOf(context.allocations, ip.value);
-    // The owner is "creating" if the address has been assigned but its VirtualIP does not exist yet.
     if (owner.type !== "claim" || owner.claim.uid === service.meta.uid)
       return owner.type !== "vip" && owner.type !== "creating";
     return canShareWith(context, service, sharingKeyOf(service) ?? "", owner.claim.key, ip.value);
@@ -288,7 +270,6 @@ function planRelease(service: Service, stale: readonly VirtualIP[], { key, conte
     type: "write-service",
     ingress: undefined,
     removeFinalizer: service.meta.finalizers.includes(SERVICE_FINALIZER),
-    /** null removes the condition, and undefined leaves it unchanged. */
     condition: hasBerthCondition(service) ? null : undefined,
   };
   const effects = [
@@ -315,7 +296,7 @@ function hasOldFinalizer(service: Service): boolean {
 
 /**
  * The problems that an address can have although it is assigned and satisfies the request:
- * - AddressConflict: a host outside the cluster uses the address.
+ * - AddressConflict: a foreign host uses the address.
  * - ProxyARP: such a host seems to reply for every address.
  * - SharingConflict: the Services that share the address are not compatible.
  */
@@ -332,8 +313,6 @@ function conditionOf(
     const vip = decision.type === "create" ? undefined : decision.vip;
     const pool =
       decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
-    // A user asks for a different address by changing the renumber annotation. This is the last value that Berth acted
-    // on.
     const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
     const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
     return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];

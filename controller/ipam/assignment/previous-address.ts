@@ -1,7 +1,7 @@
 /**
  * A Service that is recreated under the same name, or changed back to type LoadBalancer, gets its previous address if
  * that is still available. This keeps DNS records and firewall rules valid. If the address's VirtualIP object still
- * exists, the Service is added to it again (`join`), and the node that announces the address simply continues.
+ * exists, the Service is added to it again (`join`), and the holder simply continues.
  */
 import { type Family, sameIp } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
@@ -15,10 +15,7 @@ import { poolRefusal } from "../rules/sharing.ts";
 import { type CurrentAddress, isDeleting } from "./current-address.ts";
 import { explainRequestedIp } from "./problems.ts";
 
-/**
- * Returns the previous address, and whether its VirtualIP must be created ("create") or still exists ("join"). Returns
- * undefined if there is no previous address or the Service may no longer have it.
- */
+/** Returns the previous address, or undefined if there is no previous address or the Service may no longer have it. */
 export function findPreviousAddress(
   context: PlanContext,
   service: Service,
@@ -39,7 +36,6 @@ export function findPreviousAddress(
   if (ip === undefined) return undefined;
   const owner = ownerOf(context.allocations, ip);
   if (owner.type === "vip") {
-    // `poolRefusal` returns the reason why the address's pool does not accept the Service, if there is one.
     const canRejoin =
       hasNoOtherUser(owner.vip, key) &&
       poolRefusal(context, service, owner.vip, pools, requested !== undefined) === undefined;
@@ -49,15 +45,15 @@ export function findPreviousAddress(
   if (pool === undefined || !isFree(context.allocations.allocator, ip)) return undefined;
   // A pool whose `autoAssign` is false is used only for a Service that requests a pool or an address.
   const isPoolSelectable = pools !== undefined || requested !== undefined || pool.autoAssign;
-  // `explainRequestedIp` returns why the address cannot be assigned, if it cannot. "" means no sharing key.
+  // "" means no sharing key.
   return isPoolSelectable && explainRequestedIp(context, service, ip, pools, "") === undefined
     ? { type: "create", ip, pool }
     : undefined;
 }
 
 /**
- * Whether the VirtualIP lists only Services of this name, or none. False if it is being deleted or a host outside the
- * cluster uses the address.
+ * Whether the VirtualIP lists only Services of this name, or none. False if it is being deleted or a foreign host uses
+ * the address.
  */
 function hasNoOtherUser(vip: VirtualIP, key: string): boolean {
   if (isDeleting(vip) || knownForeignMac(vip) !== "") return false;

@@ -1,11 +1,4 @@
-/**
- * Explains why a Service has no address, in messages that the user can act on.
- *
- * A VirtualIP is the custom resource for one allocated address. A "claim" is an address that a Service's status lists.
- * An address is "quarantined" when it is withheld for a while because a host outside the cluster uses it. A pool's
- * `effectiveConfig` is its spec or, if that is invalid, its last valid spec. A "sharing key" is an annotation value
- * that Services must have in common to share an address.
- */
+/** Explains why a Service has no address, in messages that the user can act on. */
 
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
@@ -37,7 +30,7 @@ export type NoAddressReason =
   | "AddressNotInPool"
   | "AddressReserved"
   | "SharingConflict"
-  /** A host outside the cluster uses the address. */
+  /** A foreign host uses the address. */
   | "AddressConflict"
   /** A host replies for this address and several others, so it is probably doing proxy ARP. */
   | "ProxyARP"
@@ -151,7 +144,6 @@ function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Serv
 /** Explains why the address is reserved, or why the pool's rules or quota refuse this Service. */
 function explainRules(context: PlanContext, service: Service, ip: Ip, pool: ActivePool): Problem | undefined {
   const reserved = findReservedAddress(pool, ip);
-  // A reservation has a MAC if a host outside the cluster was found using the address.
   if (reserved?.mac !== undefined) {
     const message = `${formatIp(ip)} is ${reserved.description}. Change that host's address, or request a different one`;
     return { reason: "AddressConflict", message };
@@ -301,6 +293,5 @@ function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
 
 /** Describes why a pool without a valid spec is unusable. The text completes the sentence "NAME …". */
 export function describeInvalidPool({ compiled }: PoolEntry): string {
-  // `compiled` is the result of parsing and validating the pool's current spec.
   return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;
 }

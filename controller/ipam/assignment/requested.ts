@@ -1,7 +1,6 @@
 /**
  * If a Service is still waiting for a specific address that it requested, other Services get that address only as a
- * last resort. The exception is a Service that can share the address with the requester. To share, both must have the
- * same "sharing key" annotation.
+ * last resort. The exception is a Service that can share the address with the requester.
  */
 import type { Family } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
@@ -24,8 +23,7 @@ export function chooseFreeAddresses(
 ): ReadonlyMap<Family, Choice> {
   const { allocator, unrequested } = context.allocations;
   const order = poolOrderFor(context, service, request.pools);
-  // A `PoolSpace` is a pool with its free addresses. The Service's current addresses in `replacedFamilies` are about to
-  // be replaced, so they use up no quota.
+  // The Service's current addresses in `replacedFamilies` are about to be replaced, so they use up no quota.
   const quotaIn = (space: PoolSpace, replacedFamilies: readonly Family[]) =>
     remainingQuota(context, service, space, replacedFamilies);
   const preferred = chooseAddresses(unrequested, order, families, quotaIn);
@@ -43,8 +41,7 @@ export function chooseFreeAddresses(
 
 /**
  * Finds a free address that another Service requests and could share with `service`. `service` should take that
- * address, or the two would end up on different ones. Type "create" means that the address's VirtualIP object
- * (Berth's record of an allocated address) has yet to be created.
+ * address, or the two would end up on different ones.
  */
 export function findRequestedBySharer(
   context: PlanContext,
@@ -59,7 +56,6 @@ export function findRequestedBySharer(
     if (ip === undefined || !canShareWith(context, service, sharingKey, other, ip) || !isFree(allocator, ip)) continue;
     const pool = poolOf(allocator, ip);
     if (pool === undefined || (pools === undefined && !pool.autoAssign)) continue;
-    // `explainRequestedIp` returns why the address cannot be assigned to this Service, if it cannot.
     if (explainRequestedIp(context, service, ip, pools, sharingKey) === undefined) return { type: "create", ip, pool };
   }
   return undefined;

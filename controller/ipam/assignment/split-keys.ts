@@ -1,6 +1,6 @@
 /**
- * Services with the same "sharing key" annotation are meant to use one address. This file finds "split" keys, whose
- * Services ended up on several addresses. Berth only reports this and does not move them.
+ * Services with the same sharing key are meant to use one address. This file finds "split" keys, whose Services ended
+ * up on several addresses. Berth only reports this and does not move them.
  */
 import { serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -21,10 +21,7 @@ export interface SplitKey {
   readonly hasNotSharedEvent: boolean;
 }
 
-/**
- * The splits, by the name of each VirtualIP (allocated address) involved. O(n log n) in the VirtualIPs that have a
- * sharing key.
- */
+/** The splits, by the name of each VirtualIP involved. O(n log n) in the VirtualIPs that have a sharing key. */
 export function findSplitKeys(context: PlanContext): ReadonlyMap<string, SplitKey> {
   const { allocations } = context;
   const found = new Map<string, SplitKey>();

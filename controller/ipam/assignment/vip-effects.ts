@@ -1,11 +1,4 @@
-/**
- * Turns the decisions about one Service into "effects", which are warnings and writes to VirtualIPs. A VirtualIP is the
- * custom resource for one allocated address, and lists the Services that use it. Services with the same "sharing key"
- * annotation can use one address. A Service "claims" the addresses in its status, even if no VirtualIP records them.
- *
- * There is one decision per IP family: "create" a VirtualIP, "keep" the current one, "join" an existing one that does
- * not list the Service yet, "await" the end of its deletion before recreating it, or "none" (no address).
- */
+/** Turns the decisions about one Service into warnings and writes to VirtualIPs. */
 import { formatIp, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
@@ -22,11 +15,7 @@ import { type FamilyDecision, findServiceEntry, fulfilledRenumber, isLost } from
 import type { Effect, Notice } from "./effects.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
 
-/**
- * Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. A user requests a new
- * address by changing the Service's renumber annotation. The VirtualIP stores the last value of that annotation that
- * was acted on, which `fulfilledRenumber` returns.
- */
+/** Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. */
 export function planVipWrite(
   decision: FamilyDecision,
   service: Service,
@@ -36,10 +25,8 @@ export function planVipWrite(
   const sharingKey = sharingKeyOf(service);
   switch (decision.type) {
     case "create": {
-      // `inUseBefore` is set if the Service already had the address, so that clients may be using it.
       const { ip, pool, inUseBefore } = decision;
       const services = [buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request))];
-      // `l2` and `bgp` say where the pool's addresses may be announced.
       const { l2, bgp } = pool;
       const spec = { address: formatIp(ip), pool: pool.name, services, l2, bgp, sharingKey, inUseBefore };
       return [{ type: "create-vip", name: virtualIpName(ip), spec }];
@@ -151,8 +138,8 @@ function describeOwner(owner: Owner): string {
 }
 
 /**
- * Removes the Service from an address that a host outside the cluster uses. If it is the last Service, the address is
- * quarantined: its VirtualIP stays, without Services, so that the address is not allocated again for a while.
+ * Removes the Service from an address that a foreign host uses. If it is the last Service, the address is quarantined:
+ * its VirtualIP stays, without Services, so that the address is not allocated again for a while.
  */
 export function planQuarantine(vip: VirtualIP, key: string, context: PlanContext, wallMs: number): readonly Effect[] {
   if (withoutService(vip, key).services.length > 0) return removeServiceFromVips([vip], key);
@@ -175,8 +162,8 @@ export function removeServiceFromVips(vips: readonly VirtualIP[], key: string): 
 
 /**
  * Releases the address of a deleted Service. Normally this only removes the Service from the VirtualIP. The VirtualIP
- * is deleted later, once the node that announces the address (the holder) has stopped announcing it and its BGP
- * routes are withdrawn. If there is nothing to wait for, the VirtualIP is deleted directly, which saves a write.
+ * is deleted later, once the holder has stopped announcing it and its BGP routes are withdrawn. If there is nothing to
+ * wait for, the VirtualIP is deleted directly, which saves a write.
  */
 export function removeServiceOrDeleteVip(vip: VirtualIP, key: string, context: PlanContext): readonly Effect[] {
   const { allocations, isRouted } = context;

@@ -8,7 +8,7 @@ import type { L2Rules } from "../../../lib/model/selector.ts";
 import { checkRoutes } from "./bgp-routes.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
-/** A set of addresses for each IP family. An `IntervalSet` consists of runs (ranges), and is undefined if empty. */
+/** A set of addresses for each IP family. */
 export interface AddressSets {
   readonly 4: IntervalSet;
   readonly 6: IntervalSet;

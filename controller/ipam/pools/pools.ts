@@ -1,9 +1,6 @@
 /**
  * Combines all IPPools. It decides the order in which they are tried for a new address, which pool owns addresses that
  * are in several, and which earlier configuration to use for a pool whose spec has become invalid.
- *
- * "Reserved" addresses, such as those of nodes and gateways, are not allocated even if a pool contains them. A "run" is
- * a contiguous range within a set of addresses.
  */
 import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import { formatRange, rangeContains } from "../../../lib/address/range.ts";
@@ -160,7 +157,6 @@ export function hasAddress({ owned }: Pick<ActivePool, "owned">, ip: Ip): boolea
 /** Returns why the pool does not allocate this address, if it is reserved or in a Service CIDR. */
 export function findReservedAddress(pool: ActivePool, ip: Ip): ReservedAddress | undefined {
   const cidr = pool.serviceCidrs.find((cidr) => rangeContains(cidr, ip));
-  // `isUsedByCluster` means that assigning the address to a Service would divert traffic that the cluster needs.
   if (cidr !== undefined) return { ip, description: `in ${cidr.description}`, isUsedByCluster: true };
   return pool.reserved.find((address) => sameIp(address.ip, ip));
 }

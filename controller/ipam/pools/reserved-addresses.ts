@@ -1,11 +1,11 @@
 /**
  * Collects the reserved addresses, which are not allocated even if a pool contains them:
  * - node addresses and gateways;
- * - addresses for which a foreign host (one outside the cluster) has replied to an ARP or NDP probe;
+ * - addresses for which a foreign host has replied to a probe;
  * - the "ends" of every subnet that a node is connected to: its network and broadcast address, or its IPv6
  *   subnet-router anycast address.
  *
- * Most of this data comes from the speakers, Berth's agents on the nodes, which publish it in their Leases.
+ * Most of this data comes from the speakers,which publish it in their Leases.
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";

@@ -56,10 +56,7 @@ export function ruleProblem(context: RuleContext, service: Service, pool: Active
   return { reason: "PoolNotAllowed", message };
 }
 
-/**
- * Returns a problem if the namespace's quota leaves no room for an address of this family. `space` is a pool together
- * with its free addresses.
- */
+/** Returns a problem if the namespace's quota leaves no room for an address of this family. */
 export function quotaProblem(
   context: RuleContext,
   service: Service,
@@ -74,8 +71,6 @@ export function quotaProblem(
 
 /**
  * The pools to try for a Service: those that it requests, in that order, or else all autoAssign pools that it may use.
- * Pools are identified by their index in `allocator.pools`. Requested pools are returned in the list `indexes` (with
- * `isUserOrder` set), and autoAssign pools in the bit set `indexSet`.
  */
 export function poolOrderFor(
   context: RuleContext,
@@ -105,7 +100,6 @@ function autoAssignOrderFor(context: RuleContext, namespace: string): PoolOrder 
     pool.autoAssign && !pool.deleting && allowsNamespace(context, pool, namespace) ? [index] : [],
   );
   const names = new Set(indexes.flatMap((index) => labelNames(pools[index]?.access.serviceSelector)));
-  // `filterByLabels` caches its results in `byLabels`. Only the labels in `names` can affect a result.
   return { ...defaultOrder(indexes, pools.length), byLabels: { names, cache: new Map() } };
 }
 
@@ -175,7 +169,6 @@ export function isPoolRequestedByAny(
   service: Service,
   others: readonly string[],
 ): boolean {
-  // `allocations.sharers` holds the Services that can share an address, each with the pools that it requests.
   const sharers = others.map((key) => allocations.sharers.get(key)).filter((sharer) => sharer !== undefined);
   return [requestedPoolsOf(service), ...sharers.map((sharer) => sharer.pools)].some(
     (pools) => pools?.includes(pool) !== false,

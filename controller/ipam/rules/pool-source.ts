@@ -1,7 +1,4 @@
-/**
- * Decides which pool an existing VirtualIP (the custom resource for one allocated address) belongs to, and so which L2
- * and BGP rules it gets: on which nodes and interfaces, and to which routers, the address is announced.
- */
+/** Decides which pool an existing VirtualIP belongs to, and so which L2 and BGP rules it gets. */
 import { type BgpRules, withoutAggregates } from "../../../lib/model/bgp/rules.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import type { Service } from "../../../lib/model/service.ts";
@@ -33,7 +30,6 @@ export interface InheritedPoolSettings {
  */
 export function resolvePool(vip: VirtualIP, service: Service, allocations: Allocations): InheritedPoolSettings {
   const { allocator } = allocations;
-  // The allocator keeps each pool together with its free addresses (its "space").
   const currentPool = findPoolSpace(allocator, vip.pool)?.pool;
   const ip = ipOfVipName(vip.meta.name);
   const lastKnown = { name: vip.pool, l2: vip.l2, bgp: vip.bgp };

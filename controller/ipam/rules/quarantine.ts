@@ -1,8 +1,8 @@
 /**
- * Handles assigned addresses that a foreign host (one outside the cluster) turns out to use. If no node has announced
- * the address by ARP or NDP yet, no client can depend on it. The Service then gets another address, and this one is
- * quarantined: its VirtualIP (the custom resource for an allocated address) stays until a set time, without Services,
- * so that it is not allocated again. Once an address has been announced, Berth only reports the conflict.
+ * Handles assigned addresses that a foreign host turns out to use. If no node has announced the address by ARP or NDP
+ * yet, no client can depend on it. The Service then gets another address, and this one is quarantined: its VirtualIP
+ * stays until a set time, without Services, so that it is not allocated again. Once an address has been announced,
+ * Berth only reports the conflict.
  */
 
 import type { Family, Ip } from "../../../lib/address/ip.ts";
@@ -17,7 +17,10 @@ import type { Pools } from "../pools/pools.ts";
 import { PROXY_ARP_THRESHOLD } from "../pools/reserved-addresses.ts";
 
 const QUARANTINE_DURATION: Backoff = { minMs: 600_000, maxMs: 86_400_000 };
-/** Per IP family, a pool may quarantine a twentieth of its addresses. A small pool may still quarantine this many. */
+/**
+ * Per IP family, a pool may quarantine a twentieth of its addresses. A small pool may still quarantine this many, and a
+ * large one at most 1,000.
+ */
 const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;
 
@@ -43,15 +46,14 @@ export function vipsToReevaluate(
   before: VirtualIP | undefined,
   after: VirtualIP | undefined,
 ): Iterable<string> {
-  // `knownForeignMac` reads the MAC from the VirtualIP's quarantine, or else from its Conflict condition.
   const names = allocations.vipsByForeignMac.get(knownForeignMac(after));
   return names?.size === PROXY_ARP_THRESHOLD && knownForeignMac(before) !== knownForeignMac(after) ? names : [];
 }
 
 /**
  * Whether proxy ARP is ruled out for this address. A proxy would reply for every address in the pool, so it is ruled
- * out once a node has probed one of them by ARP or NDP and got no reply. A pool's `effectiveConfig` is compiled from
- * its last valid spec.
+ * out once a node has probed one of them and got no reply. So when a router turns on proxy ARP, Services get
+ * AddressConflict events until the free addresses are next probed, and ProxyARP events after that.
  */
 export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family, value }: Ip): boolean {
   return pools
@@ -77,11 +79,9 @@ export type ConflictDecision =
   | "proxy-arp";
 
 export function evaluateConflict(allocations: Allocations, vip: VirtualIP): ConflictDecision | undefined {
-  // The MAC in the VirtualIP's Conflict condition, or "unknown" if the condition names none.
   const mac = reportedForeignMac(vip);
   if (mac === undefined) return undefined;
-  // `holder` records the node elected to announce the address. It is undefined until there has been one. `inUseBefore`
-  // means that a Service already had the address when this VirtualIP was created.
+  // `holder` is undefined until the address has had one.
   if (vip.holder !== undefined || vip.inUseBefore === true) return "in-use";
   const family = familyOfVipName(vip.meta.name);
   const hostUsesManyAddresses =

@@ -1,6 +1,5 @@
 /**
- * Counts the addresses that a namespace has in a pool. Each allocated address has a VirtualIP object that names its
- * pool and Services.
+ * Counts the addresses that a namespace has in a pool.
  *
  * Planned writes to VirtualIPs count too. Such a write may allocate an address, add a Service to a shared address, or
  * move an address to another pool. It counts until the cached object shows the change or the write fails.

@@ -4,7 +4,7 @@
  * same selector, since only a node with a pod of every Service could announce the address. Sharing across namespaces
  * must be allowed by the pool.
  *
- * Each allocated address has a VirtualIP object. A Service "joins" the address by being added to that object's list.
+ * A Service "joins" an address by being added to the list in its VirtualIP.
  */
 
 import { compareIps, type Family, type Ip } from "../../../lib/address/ip.ts";
@@ -153,7 +153,7 @@ export function joinRefusal(
   vip: VirtualIP,
   pools: readonly string[] | undefined,
 ): string | undefined {
-  // Never add a Service to an address that a host outside the cluster uses.
+  // Never add a Service to an address that a foreign host uses.
   const mac = reportedForeignMac(vip);
   if (mac !== undefined) return `it is in use by a host with MAC ${mac}`;
   const refusedByPool = poolRefusal(context, service, vip, pools, false);

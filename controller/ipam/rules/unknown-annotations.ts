@@ -24,7 +24,6 @@ const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliase
   { sources: IPS_ANNOTATIONS, aliases: ["ip", "address", "addresses", "ip-address", "loadBalancerIP"] },
   { sources: POOL_ANNOTATIONS, aliases: ["pools", "ip-pool", "address-pools"] },
   { sources: SHARING_ANNOTATIONS, aliases: ["share", "shared-ip", "allow-shared"] },
-  /** berth.dev/renumber asks for the Service's address to be replaced with a different one. */
   { sources: [RENUMBER_ANNOTATION], aliases: [] },
   { sources: [MARK_PODS_ANNOTATION], aliases: [] },
 ];
