@@ -165,7 +165,7 @@ export class App {
         for (const informer of this.#markPods.informers) informer.retryNow();
         return;
       // A Lease request got no response. The leader election has already closed the connections and will retry.
-      case "pulse-lost":
+      case "api-unresponsive":
         this.#controller.onApiFailure();
         return;
       // The leader election has shut down.

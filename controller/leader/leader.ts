@@ -113,7 +113,7 @@ export type LeaderEvent =
   /** A Lease request got a response. */
   | { readonly type: "api-responded" }
   /** A Lease request got no response. The loop closes all API connections before it passes this event on. */
-  | { readonly type: "pulse-lost" }
+  | { readonly type: "api-unresponsive" }
   /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }
   /** The shutdown is complete, and no more requests will be sent. */
@@ -260,7 +260,7 @@ function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: nu
 }
 
 function onFailed(state: LeaderState, now: number): LeaderStep {
-  const effects: LeaderEffect[] = [{ type: "pulse-lost" }];
+  const effects: LeaderEffect[] = [{ type: "api-unresponsive" }];
   const base: LeaderState = { ...state, inFlight: undefined };
   if (state.inFlight?.call.type === "release") return finish(base, effects);
   const draw = drawRandom(state.random);

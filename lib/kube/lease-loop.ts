@@ -53,8 +53,8 @@ interface LeaseMachine<State, Input, Call, Event, Lease> {
   /** The log message for a request that was refused or got no response. */
   readonly failureMessage: string;
   /**
-   * On the event "pulse-lost", the loop closes all API connections, because the others may be dead too. It leaves them
-   * open if the previous such event was less than this long ago.
+   * On the event "api-unresponsive", the loop closes all API connections, because the others may be dead too. It leaves
+   * them open if the previous such event was less than this long ago.
    */
   readonly sameOutageMs: number;
 }
@@ -101,7 +101,7 @@ export class LeaseLoop<State, Input, Call extends Tagged, Event extends Tagged, 
   }
 
   #emit(event: Event): void {
-    if (event.type === "pulse-lost") {
+    if (event.type === "api-unresponsive") {
       const now = this.#deps.clock.monotonicMs();
       const isNewOutage = now >= this.#lastNoResponseMs + this.#machine.sameOutageMs;
       this.#lastNoResponseMs = now;

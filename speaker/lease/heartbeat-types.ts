@@ -130,8 +130,8 @@ export type HeartbeatEvent =
    * their back-off.
    */
   | { readonly type: "api-responded"; readonly restored: boolean }
-  /** A Lease request (the heartbeat's "pulse") got no response: close every connection and restart the watches. */
-  | { readonly type: "pulse-lost" }
+  /** A Lease request got no response. The loop closes the API connections, which restarts the watches. */
+  | { readonly type: "api-unresponsive" }
   /** This node's Lease was renewed. If this version does not then arrive through the Lease watch, the watch is dead. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
   /** etcd was restored from a backup: relist everything without a resourceVersion. */

@@ -182,10 +182,9 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
   return sendDueCall(next, effects, now);
 }
 
-/** The API server did not respond. Reports that as "pulse-lost", and retries. */
 function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
   const call = state.inFlight?.call.type;
-  const effects: HeartbeatEffect[] = [{ type: "pulse-lost" }];
+  const effects: HeartbeatEffect[] = [{ type: "api-unresponsive" }];
   if (call === "unqueue") return endHeartbeat({ ...state, inFlight: undefined }, effects);
   const drawn = drawRandom(state.random);
   const next: HeartbeatState = {

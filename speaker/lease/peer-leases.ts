@@ -68,8 +68,8 @@ export type PeersInput =
   | { readonly type: "gone"; readonly node: string }
   /** The API server confirmed our own renewal. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
-  /** The API server did not respond to our own renewal ("pulse"), so watch events may also be late from now on. */
-  | { readonly type: "pulse-lost" }
+  /** The API server did not respond to our own renewal, or this process stalled, so watch events may be late. */
+  | { readonly type: "watch-outage" }
   | { readonly type: "tick" };
 
 export type PeersEffect =
@@ -118,7 +118,7 @@ export function stepPeers(state: PeersState, input: PeersInput, now: number): Pe
       return finishStep(onGone(state, input.node, now), now);
     case "renewed":
       return finishStep(onRenewed(state, input.resourceVersion, now), now);
-    case "pulse-lost":
+    case "watch-outage":
       return finishStep({ ...state, selfSeenMs: undefined, pendingRenewal: undefined }, now);
     case "tick":
       return onTick(state, now);

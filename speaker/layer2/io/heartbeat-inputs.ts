@@ -11,10 +11,10 @@ export function heartbeatEventToInputs(event: HeartbeatEvent): readonly SpeakerI
       return [{ type: "own-lease", phase: "lost", adopted: false }];
     case "api-responded":
       return [{ type: "api", up: true }];
-    case "pulse-lost":
+    case "api-unresponsive":
       return [
         { type: "api", up: false },
-        { type: "lease", input: { type: "pulse-lost" } },
+        { type: "lease", input: { type: "watch-outage" } },
       ];
     case "renewed":
       return [{ type: "lease", input: { type: "renewed", resourceVersion: event.resourceVersion } }];

@@ -197,7 +197,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
       for (const name of state.addresses.keys()) queueInput(batch, name, { type: "fenced" });
       // During a long stall this node may have missed peers' Lease renewals. Treat it as an outage of the Lease watch,
       // so that their Leases do not count as expired.
-      if (message.gapMs > 1_000) onLease(batch, { type: "pulse-lost" }, now);
+      if (message.gapMs > 1_000) onLease(batch, { type: "watch-outage" }, now);
       return;
     case "announced":
       for (const entry of message.entries)

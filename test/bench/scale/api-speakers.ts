@@ -106,8 +106,9 @@ class BenchSpeaker {
 
   #onHeartbeatEvent(event: HeartbeatEvent): void {
     if (event.type === "renewed") this.history.renewedMs.push(nowMs());
-    if (event.type === "pulse-lost") this.history.timeouts += 1;
-    if (event.type === "renewed" || event.type === "pulse-lost") this.#checkLeaseWatch(event);
+    if (event.type === "api-unresponsive") this.history.timeouts += 1;
+    if (event.type === "renewed") this.#checkLeaseWatch(event);
+    if (event.type === "api-unresponsive") this.#checkLeaseWatch({ type: "watch-outage" });
     this.#watches.onHeartbeatEvent(event);
   }
 

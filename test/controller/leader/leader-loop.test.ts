@@ -99,7 +99,7 @@ describe("leader election loop", () => {
     expect(api.last.body).toContainEqual({ op: "test", path: "/metadata/resourceVersion", value: "5" });
     expect(api.last.body).toContainEqual({ op: "add", path: "/spec/leaseTransitions", value: 5 });
     await api.last.refuse(new KubeError("api-unreachable", "gone"));
-    expect([api.closings, news.at(-1)]).toEqual([1, "pulse-lost"]);
+    expect([api.closings, news.at(-1)]).toEqual([1, "api-unresponsive"]);
   });
 
   test("ends immediately when stopped before it starts", async () => {

@@ -120,7 +120,12 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     [4_900, tick],
     ["renew"],
   ],
-  ["closes the connections when there is no response", [...leading, [2_500, tick]], [4_500, failed(3)], ["pulse-lost"]],
+  [
+    "closes the connections when there is no response",
+    [...leading, [2_500, tick]],
+    [4_500, failed(3)],
+    ["api-unresponsive"],
+  ],
   [
     "stops leading 5 s after the last successful renewal was sent",
     [...leading, [2_500, tick], [4_500, failed(3)]],
@@ -157,7 +162,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "treats a request as failed after 3 s without an outcome",
     [...leading, [2_500, tick]],
     [5_500, tick],
-    ["not-leading deadline", "pulse-lost"],
+    ["not-leading deadline", "api-unresponsive"],
   ],
   ["ignores a response to an older request", leading, [100, answered(1, lease("9", "you/1"))], []],
   [
@@ -176,7 +181,7 @@ const rows: readonly [name: string, before: readonly At[], last: At, effects: re
     "ends when the release gets no response",
     [...leading, [100, { type: "stop" }]],
     [2_100, failed(3)],
-    ["pulse-lost", "ended"],
+    ["api-unresponsive", "ended"],
   ],
   [
     "ends when the release is refused",
@@ -268,7 +273,7 @@ describe("two controllers", () => {
     expect(world.leaders()).toEqual([second]);
     first.network = HEALTHY_NETWORK;
     world.run(60_000);
-    expect([world.leaders(), world.leadersMax, first.news.at(-1)]).toEqual([[second], 1, "pulse-lost"]);
+    expect([world.leaders(), world.leadersMax, first.news.at(-1)]).toEqual([[second], 1, "api-unresponsive"]);
   });
 
   test("survives deletion of the Lease and a restore of etcd", () => {

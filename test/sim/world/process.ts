@@ -306,7 +306,7 @@ export class SimProcess {
 
   /** Mirrors how the real speaker handles heartbeat events. */
   #onHeartbeatEvent(event: HeartbeatEvent): void {
-    if (event.type === "pulse-lost") this.#informers.closeConnections();
+    if (event.type === "api-unresponsive") this.#informers.closeConnections();
     for (const input of heartbeatEventToInputs(event)) this.post(input);
     if (event.type === "api-responded" && event.restored) this.#informers.input({ type: "retry-now" });
     if (event.type === "rollback") this.#informers.input({ type: "relist" });

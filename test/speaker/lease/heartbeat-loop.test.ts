@@ -86,10 +86,10 @@ describe("the heartbeat's shell", () => {
   test("closes all connections before reporting a missing response, but not a rejection", async () => {
     const { news } = setUp();
     await api.last.refuse(new KubeError("api-timeout", "slow"));
-    expect([api.closings, news]).toEqual([1, ["pulse-lost"]]);
+    expect([api.closings, news]).toEqual([1, ["api-unresponsive"]]);
     await time.advance(1_300);
     await api.last.refuse(new KubeError("api-refused", "no", { status: 403 }));
-    expect([api.closings, news]).toEqual([1, ["pulse-lost", "api-responded"]]);
+    expect([api.closings, news]).toEqual([1, ["api-unresponsive", "api-responded"]]);
   });
 
   test("closes the connections only once while the server stays slow", async () => {

@@ -8,7 +8,7 @@ describe("Lease renewal", () => {
     const { world, old } = withActiveProcess();
     old.link = "down";
     world.run(60_000);
-    const lost = old.updates.filter((news) => news === "pulse-lost").length;
+    const lost = old.updates.filter((news) => news === "api-unresponsive").length;
     expect(role(old)).toBe("acting");
     expect(lost).toBeGreaterThan(60 / 3.3);
     expect(old.state.apiStatus).toBe("lost");
@@ -21,7 +21,7 @@ describe("Lease renewal", () => {
     const state = initialHeartbeat("n1", "a/1", 1);
     const started = stepHeartbeat(state, { type: "start" }, 0).state;
     const failed = stepHeartbeat(started, { type: "failed", request: 1 }, 10);
-    expect(failed.effects).toEqual([{ type: "pulse-lost" }]);
+    expect(failed.effects).toEqual([{ type: "api-unresponsive" }]);
     const again = stepHeartbeat(failed.state, { type: "tick" }, failed.wakeAt ?? 0).state;
     const answered = stepHeartbeat(again, { type: "answered", request: 2, lease: undefined }, 2_000);
     expect(answered.effects).toContainEqual({ type: "api-responded", restored: true });
@@ -31,7 +31,7 @@ describe("Lease renewal", () => {
     const started = stepHeartbeat(initialHeartbeat("n1", "a/1", 1), { type: "start" }, 0);
     expect(started.wakeAt).toBe(3_000);
     const failed = stepHeartbeat(started.state, { type: "tick" }, 3_000);
-    expect(failed.effects).toEqual([{ type: "pulse-lost" }]);
+    expect(failed.effects).toEqual([{ type: "api-unresponsive" }]);
     expect(stepHeartbeat(failed.state, { type: "answered", request: 1, lease: undefined }, 3_001).state).toEqual(
       failed.state,
     );

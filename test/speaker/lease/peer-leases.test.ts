@@ -161,7 +161,7 @@ describe("peer Leases", () => {
   test("after the observer's outage no Lease is expired, and ages restart at its first renewal", () => {
     const observer = atRest();
     observer.now += 3_000;
-    observer.input({ type: "pulse-lost" });
+    observer.input({ type: "watch-outage" });
     expect(observer.verdict("n2")).toBe("unknown");
     observer.now += 60_000;
     observer.input({ type: "tick" });
@@ -191,7 +191,7 @@ describe("peer Leases", () => {
     const observer = atRest();
     observer.run(12_000, "n1", "n3");
     expect(observer.verdict("n2")).toBe("expired");
-    observer.input({ type: "pulse-lost" });
+    observer.input({ type: "watch-outage" });
     observer.now += 5_000;
     observer.renewed("n1");
     expect(observer.verdict("n2")).toBe("unknown");
@@ -248,7 +248,7 @@ describe("peer Leases", () => {
   test("recognises a released Lease at once, even in an outage", () => {
     const observer = atRest();
     observer.input({ type: "lease", lease: lease("n2", 9_000, { instance: "" }) });
-    observer.input({ type: "pulse-lost" });
+    observer.input({ type: "watch-outage" });
     expect(observer.verdict("n2")).toBe("released");
   });
 

@@ -68,7 +68,7 @@ test("a released Lease does not count", () => {
 test("a Lease that expired before an API outage does not count during it, or when ages restart afterwards", () => {
   const one = observer();
   one.advance(LEASE_EXPIRY_MS + 3_000);
-  one.apply({ type: "pulse-lost" });
+  one.apply({ type: "watch-outage" });
   expect(one.counts).toEqual(["fresh", false]);
   one.now += 30_000;
   one.advance(6_000);
@@ -81,7 +81,7 @@ test("a Lease that expired before an API outage does not count during it, or whe
 test("another node's write to an expired Lease does not make it count again", () => {
   const one = observer();
   one.advance(LEASE_EXPIRY_MS + 3_000);
-  one.apply({ type: "pulse-lost" });
+  one.apply({ type: "watch-outage" });
   one.apply({
     type: "lease",
     lease: {
@@ -94,7 +94,7 @@ test("another node's write to an expired Lease does not make it count again", ()
 
 test("a Lease that was fresh before an outage counts throughout it", () => {
   const one = observer();
-  one.apply({ type: "pulse-lost" });
+  one.apply({ type: "watch-outage" });
   one.now += 30_000;
   one.look();
   expect(one.counts).toEqual(["fresh", true]);
