@@ -15,6 +15,7 @@ import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import type { LeaderLease } from "../../lib/model/leader-lease.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
+import { addJitter } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
 
@@ -264,14 +265,14 @@ function onFailed(state: LeaderState, now: number): LeaderStep {
   const base: LeaderState = { ...state, inFlight: undefined };
   if (state.inFlight?.call.type === "release") return finish(base, effects);
   const draw = drawRandom(state.random);
-  const dueMs = now + RETRY_MS * (1 + JITTER * (2 * draw.value - 1));
+  const dueMs = now + addJitter(RETRY_MS, JITTER, draw.value);
   return sendIfDue({ ...base, random: draw.next, dueMs }, effects, now);
 }
 
 /** Schedules the next call after the regular interval, or when the Lease can be taken if that is sooner. */
 function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   const draw = drawRandom(state.random);
-  const intervalMs = state.timing.renewMs * (1 + JITTER * (2 * draw.value - 1));
+  const intervalMs = addJitter(state.timing.renewMs, JITTER, draw.value);
   const next: LeaderState = { ...state, random: draw.next, dueMs: now + intervalMs };
   if (state.leadsUntilMs !== undefined || state.lease === undefined) return next;
   const takeAt = canTakeImmediately(state, state.lease) ? now : state.changedMs + state.timing.durationMs;

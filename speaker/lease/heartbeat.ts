@@ -18,8 +18,10 @@
  *
  * Losing the API server never changes the role, so the node keeps announcing its addresses.
  */
+
 import { compareResourceVersions, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import { isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
+import { addJitter, backoffMs } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
 import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartbeat-next-call.ts";
@@ -167,7 +169,7 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
   const call = state.inFlight?.call.type;
   if (call === "unqueue") return endHeartbeat({ ...state, inFlight: undefined }, effects);
-  const backoff = Math.min(RENEW_MS, REFUSED_MIN_MS * 2 ** Math.min(state.refusals, 10));
+  const backoff = backoffMs({ minMs: REFUSED_MIN_MS, maxMs: RENEW_MS }, state.refusals);
   const next: HeartbeatState = {
     ...state,
     inFlight: undefined,
@@ -193,7 +195,7 @@ function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
     apiStatus: "lost",
     lastRenewalSeenMs: now,
     random: drawn.next,
-    dueMs: now + RETRY_MS * (1 + RENEW_JITTER * (2 * drawn.value - 1)),
+    dueMs: now + addJitter(RETRY_MS, RENEW_JITTER, drawn.value),
   };
   return sendDueCall(next, effects, now);
 }
@@ -201,8 +203,7 @@ function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
 /** Schedules the next call after a response: at once if work is pending, otherwise after the regular interval. */
 function scheduleNextCall(state: HeartbeatState, now: number): HeartbeatState {
   const drawn = drawRandom(state.random);
-  const interval = callIntervalMs(state);
-  const dueMs = now + interval * (1 + RENEW_JITTER * (2 * drawn.value - 1));
+  const dueMs = now + addJitter(callIntervalMs(state), RENEW_JITTER, drawn.value);
   return callSoonerIfWorkPending({ ...state, random: drawn.next, dueMs }, now);
 }
 

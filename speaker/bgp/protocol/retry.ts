@@ -1,4 +1,5 @@
 /** Decides when a BGP session connects. Times are monotonic milliseconds. */
+import { backoffMs } from "../../../lib/rate/backoff.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
 import { CLOSED_BY_ROUTER, type Failure, SESSION_CONFLICT } from "./failures.ts";
 
@@ -39,7 +40,7 @@ export class RetrySchedule {
   readonly #random: Random;
   /** Until then, the delay does not grow, because the router drops the routes when the restart time ends. */
   #restartUntil: number;
-  #delayMs = RETRY_MIN_MS;
+  #failures = 0;
 
   constructor({ now, random, hasRestarted, isReopened }: SessionStart, restartSeconds: number) {
     this.firstAttemptAt = now + (isReopened ? REOPEN_DELAY_MS : 0);
@@ -57,9 +58,8 @@ export class RetrySchedule {
     if (upMs !== undefined || isRejected) this.#restartUntil = now;
     if (now < this.#restartUntil) return now + RESTART_RETRY_MS;
     // The delay keeps growing if the router ends each session right after it is established.
-    if ((upMs ?? 0) >= RETRY_MAX_MS) this.#delayMs = RETRY_MIN_MS;
-    const delayMs = this.#delayMs;
-    this.#delayMs = Math.min(delayMs * 2, RETRY_MAX_MS);
+    if ((upMs ?? 0) >= RETRY_MAX_MS) this.#failures = 0;
+    const delayMs = backoffMs({ minMs: RETRY_MIN_MS, maxMs: RETRY_MAX_MS }, this.#failures++);
     return now + delayMs * (1 - JITTER * this.#random());
   }
 }
