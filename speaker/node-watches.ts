@@ -23,7 +23,6 @@ import {
 import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
 
 export type NodeWatchEvent =
-  /** `NodeObjectInfo` has the fields of a Node that affect announcing, such as its labels and readiness. */
   | {
       readonly type: "node";
       readonly name: string;

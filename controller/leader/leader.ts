@@ -1,6 +1,5 @@
 /**
- * Leader election on a coordination.k8s.io Lease, as a pure state machine. Each step returns "effects" (API requests to
- * send and events to report), which leader-loop.ts executes.
+ * Leader election on a coordination.k8s.io Lease, as a pure state machine. leader-loop.ts executes its effects.
  *
  * Timestamps are never compared across machines. A replica takes the Lease once its resourceVersion has been unchanged
  * for `durationMs` on that replica's own monotonic clock. The leader stops acting `deadlineMs` after it sent its last
@@ -99,7 +98,7 @@ export type LeaderInput =
   | { readonly type: "stop" }
   | { readonly type: "tick" };
 
-export type LeaderLoss =
+type LeaderLoss =
   /** The Lease could not be renewed in time. */
   | "deadline"
   /** The Lease names another replica. */
@@ -120,7 +119,7 @@ export type LeaderEvent =
   /** The shutdown is complete, and no more requests will be sent. */
   | { readonly type: "ended" };
 
-export interface LeaderStep {
+interface LeaderStep {
   readonly state: LeaderState;
   readonly effects: readonly LeaderEffect[];
   readonly wakeAt: number | undefined;

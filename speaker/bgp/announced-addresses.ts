@@ -5,7 +5,7 @@ import type { SessionStatus } from "./engine.ts";
 import type { RoutePlan } from "./routes.ts";
 
 export class AnnouncedAddresses {
-  #texts = new Set<string>();
+  #addresses = new Set<string>();
   readonly #set = new Map<bigint, bigint>();
 
   get set(): AddressSet {
@@ -13,17 +13,17 @@ export class AnnouncedAddresses {
   }
 
   update(sessions: readonly SessionStatus[], aggregates: RoutePlan["aggregates"] | undefined): void {
-    const texts = new Set<string>();
+    const addresses = new Set<string>();
     for (const { announced } of sessions)
-      for (const prefix of announced) for (const text of aggregates?.get(prefix) ?? [prefix]) texts.add(text);
-    for (const text of this.#texts) if (!texts.has(text)) this.#mark(text, false);
-    for (const text of texts) if (!this.#texts.has(text)) this.#mark(text, true);
-    this.#texts = texts;
+      for (const prefix of announced) for (const address of aggregates?.get(prefix) ?? [prefix]) addresses.add(address);
+    for (const address of this.#addresses) if (!addresses.has(address)) this.#mark(address, false);
+    for (const address of addresses) if (!this.#addresses.has(address)) this.#mark(address, true);
+    this.#addresses = addresses;
   }
 
   /** Skips an aggregate that no longer stands for any address. */
-  #mark(text: string, isAnnounced: boolean): void {
-    const ip = parseIp(text);
+  #mark(address: string, isAnnounced: boolean): void {
+    const ip = parseIp(address);
     if (!ip.ok) return;
     const [block, bit] = [blockOf(ip.value), bitOf(ip.value)];
     const bits = ((this.#set.get(block) ?? 0n) & ~bit) | (isAnnounced ? bit : 0n);

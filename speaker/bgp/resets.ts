@@ -3,8 +3,8 @@
  * place and uses no clock. Times are monotonic milliseconds.
  *
  * After an edit, a node keeps its established sessions as they are and requests a turn in its report. The controller
- * grants it in the BGPPeers' `status.reset`. The node then resets the sessions and reports that it is reconnecting,
- * and no other node gets a turn until they are back. A node also reports that after a hand-over, for a limited time.
+ * grants it in the BGPPeers' `status.reset`. The node then resets the sessions and reports that it is reconnecting, and
+ * no other node gets a turn until they are back. A node also reports that after a hand-over, for a limited time.
  *
  * A rolling update is held by the next node's new speaker, which does not pass its startup probe meanwhile. The
  * reconnecting speaker cannot do that: it gets the Lease only when its predecessor is deleted, and from then on, the
@@ -12,6 +12,12 @@
  *
  * Closing without a NOTIFICATION is no alternative, because not every router offers graceful restart, and after a bad
  * edit, all routes would expire together.
+ *
+ * Sessions that are down take the new settings at once. Adding an address, adding or tuning `bfd`, and editing a pool
+ * reset nothing.
+ *
+ * Limits: a halted reset stays halted even if that node dies. If a speaker stops within 30 s of its reset, the next
+ * node gets its turn even if the router rejects the edit. Without the controller, edits wait and upgrades do not.
  */
 import { type BGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
 import type { BgpReport, ResetReport, SessionReport } from "../../lib/model/bgp/report.ts";
@@ -39,7 +45,7 @@ const FALLBACK_INTERVAL_MS = RESET_FAILS_MS + 5_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const WAITING = "the node is waiting for its turn to apply an edit";
 
-export interface ResetInputs {
+interface ResetInputs {
   /** All BGPPeers, including those that no longer select this node. */
   readonly peers: readonly BGPPeer[];
   readonly plan: SessionPlan;

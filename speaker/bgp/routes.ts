@@ -1,7 +1,10 @@
 /**
- * Decides which routes this node announces by BGP. There is no election: every node that can serve an address
- * announces it, unless a better node can. What this node knows about other nodes comes from EndpointSlices and from the
- * BGPPeers' status, never from their Node objects or Leases.
+ * Decides which routes this node announces by BGP. There is no election: every node that can serve an address announces
+ * it, unless a better node can. What this node knows about other nodes comes from EndpointSlices and from the BGPPeers'
+ * status, never from their Node objects or Leases.
+ *
+ * Limit: during an upgrade without graceful restart, a last-resort node steps in only after the other node's routes are
+ * gone.
  */
 import { formatIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr } from "../../lib/address/range.ts";
@@ -120,7 +123,7 @@ export function mergePlans(peers: readonly BGPPeer[], plans: Iterable<AddressPla
 }
 
 /** A short name for a node selector that is the same on every node. */
-export function selectorKey(selector: LabelSelector): string {
+function selectorKey(selector: LabelSelector): string {
   return hashText(JSON.stringify(selector)).toString(16);
 }
 

@@ -13,7 +13,7 @@ export interface LinkRouters {
   readonly state: "searching" | "searched" | "unusable";
 }
 
-export interface SessionInputs {
+interface SessionInputs {
   /** Those that select this node, sorted by name. If several name the same router, the first gets the session. */
   readonly peers: readonly BGPPeer[];
   /** The node's default gateways, for BGPPeers without addresses. */

@@ -1,6 +1,6 @@
 /**
- * Works out from EndpointSlices which nodes have endpoints for the Services of a virtual IP. This limits which nodes
- * may announce the address (reply to ARP and NDP for it).
+ * Works out from EndpointSlices which nodes have endpoints for the Services of a VirtualIP. This limits which nodes may
+ * announce the address.
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../lib/model/endpoint-slice.ts";
@@ -25,7 +25,7 @@ export type ServiceEndpoints = Readonly<Record<Family, FamilyEndpoints>>;
 
 /**
  * The few fields that are cached per EndpointSlice, to save memory. A cluster has thousands of slices, and few of them
- * belong to a Service with a virtual IP. `hasAny`, `ready` and `serving` have the same meaning as in FamilyEndpoints.
+ * belong to a Service with a VirtualIP. `hasAny`, `ready` and `serving` have the same meaning as in FamilyEndpoints.
  */
 export interface SliceSummary {
   /** The slice's Service, as `namespace/name`. */

@@ -1,6 +1,6 @@
 /**
- * Decides from a Node object whether the node may announce a virtual IP (attract its traffic). These rules do not
- * depend on the protocol used to announce it.
+ * Decides from a Node object whether the node may announce an address. These rules do not depend on the protocol used
+ * to announce it.
  */
 import type { Labels } from "../../lib/model/meta.ts";
 import { isAgentNotReady, isDrained, isExcluded, isOutOfService, type Node } from "../../lib/model/node.ts";
@@ -45,7 +45,7 @@ export function toNodeObjectInfo(node: Node): NodeObjectInfo {
  */
 export type NodeExclusion = "node-unknown" | "out-of-service" | "exclude-label" | "node-selector";
 
-export interface NodeRules {
+interface NodeRules {
   /** The node selector of the address's IPPool; undefined selects every node. */
   readonly nodeSelector: LabelSelector | undefined;
   /**

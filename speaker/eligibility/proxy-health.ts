@@ -5,7 +5,9 @@
  * host/proxy-monitor.ts makes the requests.
  *
  * A healthy kube-proxy may not have rules for a new address yet. The sync time in its metrics (127.0.0.1:10249) would
- * show that, but we do not read it.
+ * show that, but we do not read it. Its health check also passes briefly before it writes its first rules, and for a
+ * minute after a rule update fails. Cilium's agent reports ready before it forwards traffic, so after it has been
+ * stopped, its node can get an address too early, unless the speaker is still in its start-up wait.
  */
 
 /** How often kube-proxy is checked, and how long each check may take. */

@@ -1,6 +1,6 @@
 /**
  * Decides whether a node's uplink (its connection beyond the local L2 segment) works. No other node can see that, so
- * each node's speaker (Berth's agent on the node) pings the node's default gateways.
+ * each speaker pings the node's default gateways.
  *
  * The check uses ICMP echo and not ARP: a switch or a second router may reply to ARP from a table, and a hung router
  * often still replies to ARP while it forwards nothing. The ping is bound to the interface, so that a working route

@@ -1,6 +1,7 @@
 /**
  * Finds this node's default gateways. The failure detector probes them as well as the other nodes, because a gateway's
- * reply proves that this node's link works.
+ * reply proves that this node's link works. In IPv4, only the main routing table is visible, and only the first hop of
+ * a multipath route.
  */
 import { checkUsable, formatIp } from "../../lib/address/ip.ts";
 import { GATEWAYS_MAX } from "../../lib/model/speaker-interface.ts";

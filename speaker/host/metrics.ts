@@ -1,7 +1,4 @@
-/**
- * The metrics of the uplink check, which pings the default gateway of each interface to find out whether the node can
- * reach other networks.
- */
+/** The metrics of the uplink check. */
 import { gauge } from "../../lib/runtime/metrics.ts";
 
 export const uplinkLostInterfaces = gauge(

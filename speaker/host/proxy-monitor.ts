@@ -21,7 +21,7 @@ import {
   stepProxyHealth,
 } from "../eligibility/proxy-health.ts";
 
-export interface ProxyMonitorOptions {
+interface ProxyMonitorOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /** The node's own addresses, in case kube-proxy listens on only one of them. */
@@ -65,7 +65,6 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     if (health.present && !isSeen) options.onSeen?.(true);
     isSeen ||= health.present;
     if (!hasChanged) return;
-    // `present` means that something is listening on the health port.
     log.info({ ready: health.ready, present: health.present }, "kube-proxy health changed");
     onReady(health.ready);
   };

@@ -5,6 +5,8 @@
  *
  * On an unnumbered interface (one without any IPv4 address), loose mode (rp_filter 2) drops the same packets as strict
  * mode: see `no_addr` in Linux's __fib_validate_source.
+ *
+ * Only the main routing table is read, so the result can be wrong with policy routing.
  */
 import type { Link } from "../sockets/link.ts";
 import { bestRoutes, DEFAULT_IPV4_KEY, isDefaultRoute, networkKey, type RouteTable } from "./route-table.ts";
@@ -14,7 +16,7 @@ import { bestRoutes, DEFAULT_IPV4_KEY, isDefaultRoute, networkKey, type RouteTab
  * behind a router.
  */
 type DroppedClients = "everybody" | "routed";
-/** The suffix marks an unnumbered interface, for which the user is told a different remedy. */
+/** The suffix marks an unnumbered interface, for which the message names a different remedy. */
 export type ReversePathDrop = DroppedClients | `${DroppedClients}-unnumbered`;
 
 const RP_FILTER_OFF = 0;

@@ -1,7 +1,7 @@
 /**
- * Pings the default gateways and reports which interfaces have lost their uplink. An uplink is lost if its gateway used
- * to reply and has stopped. The speaker, Berth's agent on this node, publishes the names of those interfaces in this
- * node's Lease. Other nodes are then preferred as holders. A holder is the node that announces a Service address.
+ * Pings the default gateways and reports which interfaces have lost their uplink, by the rules in
+ * eligibility/uplink.ts. The speaker publishes their names in this node's Lease, and other nodes are then preferred as
+ * holders.
  */
 import { type Ip, parseIp } from "../../lib/address/ip.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -20,7 +20,7 @@ import {
 import { type PingFailure, type Pong, ping } from "../sockets/ping.ts";
 import { gatewaysEverRepliedGauge, uplinkLostInterfaces } from "./metrics.ts";
 
-export interface UplinkMonitorOptions {
+interface UplinkMonitorOptions {
   readonly log: Logger;
   /** The gateways to ping, each with its interface. Called for each round, because they can change. */
   readonly targets: () => readonly UplinkTarget[];

@@ -1,11 +1,4 @@
-/**
- * Chooses the next API call of the heartbeat (the state machine that acquires and renews this node's Lease), from the
- * state alone.
- *
- * An "instance" is one speaker process, and the one that the Lease names is "acting". During a rolling update the new
- * process "queues" by writing its ID to the Lease's `next-instance` annotation, and the old one hands the Lease over to
- * it on shutdown. The "node info" is the node's interfaces and health, published in other annotations.
- */
+/** Chooses the heartbeat's next API call, from the state alone. */
 import {
   hasNodeInfoLabels,
   isSamePod,
@@ -35,7 +28,6 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
     // This process has passed the Lease on, and waits to see its successor renew it.
     case "handed":
       return { type: "read" };
-    // Another process took the Lease ("lost"), or this one has finished shutting down ("ended").
     case "lost":
     case "ended":
       return "end";
@@ -45,7 +37,7 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
 }
 
 /** The node info to write; undefined if the Lease already has it, or if it is not known yet. */
-export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
+function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
   if (state.nodeInfo === undefined) return undefined;
   const { nodeInfo, lease } = state;
   const isPublished =
@@ -58,10 +50,9 @@ export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefi
 /**
  * Whether changed node info must be published before the next regular renewal.
  *
- * An interface has "connectivity" while other hosts reply to this node's probes on it. Losing or regaining connectivity
- * is not urgent, so that a flapping port causes no extra writes. The delay is safe, because a node without connectivity
- * takes no addresses whatever its Lease says. The first report of connectivity on an interface is urgent, because other
- * nodes wait for it. So is every other change.
+ * Losing or regaining connectivity on an interface is not urgent, so that a flapping port causes no extra writes. The
+ * delay is safe, because a node without connectivity takes no addresses whatever its Lease says. The first report of
+ * connectivity on an interface is urgent, because other nodes wait for it. So is every other change.
  */
 export function hasUrgentNodeInfo(state: HeartbeatState): boolean {
   const { nodeInfo, lease } = state;
@@ -99,18 +90,12 @@ function nextCallToStopWaiting(state: HeartbeatState): LeaseCall | "end" {
   return lease !== undefined && lease.nextInstance === state.instance ? { type: "unqueue", from: lease } : "end";
 }
 
-/**
- * `state.shutdown` is "no", then "requested" while the addresses move to other nodes, then "release" once the Lease can
- * be given up. `state.mustRead` means that the cached Lease may be wrong, for example after a rejected call.
- */
 function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "end" {
   const { lease } = state;
   const nodeInfo = state.nodeInfo ?? {
     interfaces: [],
     proxyReady: true,
-    /** The Service addresses for which this node's kernel replies to ARP or NDP by itself. */
     kernelOwnedAddresses: [],
-    /** The interfaces whose gateway has stopped replying. */
     uplinkLost: [],
     segments: {},
     connectivity: {},
@@ -129,7 +114,6 @@ function nextCallWhileActing(state: HeartbeatState, now: number): LeaseCall | "e
     type: "renew",
     from: lease,
     nodeInfo: nodeInfoToWrite(state),
-    /** Tells the other nodes that this speaker is shutting down, so that they take over its addresses. */
     leaving: state.shutdown === "requested",
     removesNextInstance: next !== "" && now - state.nextInstanceSinceMs >= NEXT_EXPIRY_MS,
   };

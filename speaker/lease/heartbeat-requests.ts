@@ -1,13 +1,7 @@
 /**
- * Builds the API requests with which a speaker (Berth's agent on a node) acquires, renews and gives up its node's
- * Lease. Writes are JSON patches (RFC 6902) that test the fields they rely on and touch nothing else, so an annotation
- * written by another process survives every renewal. The API server returns 422 if a test fails.
- *
- * An "instance" is the ID of one speaker process. The Lease's annotations hold:
- * - the "node info", which describes the node's interfaces and health;
- * - `next-instance`, the process that is queued to get the Lease in a rolling update;
- * - `previous-instance`, the process that handed the Lease over;
- * - `leaving`, which means that the speaker is shutting down and giving up its addresses.
+ * Builds the heartbeat's API requests. Writes are JSON patches (RFC 6902) that test the fields they rely on and touch
+ * nothing else, so an annotation written by another process survives every renewal. The API server returns 422 if a
+ * test fails.
  */
 import { apiPath, pointerSegment, speakerLeasePath } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
@@ -29,12 +23,12 @@ import { microTime } from "../../lib/model/text.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { LeaseCall } from "./heartbeat-types.ts";
 
-export type LeaseRequest =
+type LeaseRequest =
   | { readonly verb: "get"; readonly path: string }
   | { readonly verb: "create"; readonly path: string; readonly body: Json }
   | { readonly verb: "patch"; readonly path: string; readonly body: Json };
 
-export interface LeaseContext {
+interface LeaseContext {
   readonly namespace: string;
   readonly node: string;
   readonly instance: string;
@@ -47,10 +41,6 @@ const LEASE_API_VERSION = "coordination.k8s.io/v1";
 /** One operation of a JSON patch. It is a type alias because an interface would not be assignable to Json. */
 type PatchOperation = { readonly op: "test" | "add" | "remove"; readonly path: string; readonly value?: Json };
 
-/**
- * `call` is the operation to perform, and `call.from` the version of the Lease that it is based on. "queue" registers
- * this process as `next-instance`, and "unqueue" withdraws that registration.
- */
 export function buildLeaseRequest(call: LeaseCall, context: LeaseContext): LeaseRequest {
   const { namespace, node } = context;
   const path = speakerLeasePath(namespace, node);

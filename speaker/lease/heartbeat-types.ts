@@ -1,9 +1,4 @@
-/**
- * The state, inputs and effects (outputs) of the heartbeat state machine, which acquires and renews this node's Lease.
- * An "instance" is one speaker process. The one named in the Lease "acts" for the node, which means that it may
- * announce addresses. The "next instance" is a newer process that waits for the Lease during a rolling update. The
- * "node info" is the node's interfaces and health, published in the Lease's annotations.
- */
+/** The state, inputs and effects of the state machine in heartbeat.ts. */
 import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts";
 import type { SpeakerLease, SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 

@@ -1,7 +1,7 @@
 /**
- * The heartbeat of the speaker, Berth's per-node process. This pure state machine acquires and renews the node's Lease,
- * and publishes the "node info" in it: the node's interfaces and health. It also detects whether the API server is
- * reachable. heartbeat-loop.ts executes its effects.
+ * The heartbeat: a pure state machine that acquires and renews the node's Lease, and publishes the "node info" in it:
+ * the node's interfaces and health. It also detects whether the API server is reachable. heartbeat-loop.ts executes its
+ * effects.
  *
  * An "instance" is one speaker process. Only the instance that holds the Lease acts for the node, which means that it
  * may announce addresses. In a rolling update, the new process makes a "queue" call, which registers it in the Lease as
@@ -19,13 +19,16 @@
  * Losing the API server never changes the role, so the node keeps announcing its addresses.
  */
 
-import { compareResourceVersions, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
-import { isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
+import {
+  compareResourceVersions,
+  higherResourceVersion,
+  indicatesEtcdRestore,
+} from "../../lib/kube/resource-version.ts";
+import { isRenewed, isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import { addJitter, backoffMs } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
 import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartbeat-next-call.ts";
-import { applyCallSuccess, applyLease } from "./heartbeat-transitions.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatState, HeartbeatStep } from "./heartbeat-types.ts";
 
 export const RENEW_MS = 3_000;
@@ -53,6 +56,11 @@ const HANDED_POLL_MS = 500;
 
 type AnsweredInput = Extract<HeartbeatInput, { type: "answered" }>;
 
+interface Transition {
+  readonly state: HeartbeatState;
+  readonly effects: readonly HeartbeatEffect[];
+}
+
 export function initialHeartbeat(node: string, instance: string, seed: number): HeartbeatState {
   return {
     node,
@@ -72,9 +80,7 @@ export function initialHeartbeat(node: string, instance: string, seed: number): 
     refusals: 0,
     apiStatus: "unknown",
     shutdown: "no",
-    /** Whether the heartbeat has notified the rest of the speaker that the Lease is marked as leaving. */
     leavingEmitted: false,
-    /** Whether this process has registered as the next instance before. */
     queuedOnce: false,
     nextInstanceSinceMs: 0,
     random: seed,
@@ -129,7 +135,6 @@ function onObserved(state: HeartbeatState, lease: SpeakerLease | undefined, now:
 
 function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): HeartbeatStep {
   const sent = state.inFlight;
-  // `restored` means that the API server is reachable again after a request got no response.
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
   const answered: HeartbeatState = { ...state, inFlight: undefined, apiStatus: "reachable" };
   if (input.lease === undefined) {
@@ -141,8 +146,7 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   const version = input.lease.meta.resourceVersion;
   const isWrite = sent !== undefined && sent.call.type !== "read";
   const isRenewal = isWrite && sent.call.type !== "queue" && sent.call.type !== "unqueue";
-  // A "rollback" means that etcd was restored from a backup. A renewal always raises the resourceVersion, so after a
-  // renewal even an unchanged version indicates a rollback.
+  // A renewal always raises the resourceVersion, so after one even an unchanged version shows that etcd was restored.
   const rolledBack = indicatesEtcdRestore(version, sent?.highestVersion ?? "", isRenewal);
   if (rolledBack) effects.push({ type: "rollback" });
   if (isRenewal) effects.push({ type: "renewed", resourceVersion: version });
@@ -271,4 +275,80 @@ function sendDueCall(state: HeartbeatState, effects: readonly HeartbeatEffect[],
 
 function endHeartbeat(state: HeartbeatState, effects: readonly HeartbeatEffect[]): HeartbeatStep {
   return { state: { ...state, role: { type: "ended" } }, effects: [...effects, { type: "ended" }], wakeAt: undefined };
+}
+
+/** Updates the state after a successful API call. `applyLease` stores the Lease in the response. */
+function applyCallSuccess(state: HeartbeatState, callType: string | undefined, lease: SpeakerLease): Transition {
+  if (callType === "release" || callType === "unqueue")
+    return { state: { ...state, role: { type: "ended" } }, effects: [{ type: "ended" }] };
+  if (callType === "queue")
+    return { state: { ...state, queuedOnce: true }, effects: [{ type: "queued", behind: lease.instance }] };
+  if (callType === "renew" && lease.leaving && !state.leavingEmitted && lease.nextInstance === "") {
+    return { state: { ...state, leavingEmitted: true }, effects: [{ type: "leaving" }] };
+  }
+  return { state, effects: [] };
+}
+
+/**
+ * Stores a Lease and updates the role. A Lease older than the known one is ignored, unless `rolledBack` says that etcd
+ * was restored from a backup.
+ */
+function applyLease(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
+  const version = lease.meta.resourceVersion;
+  const isOlder = !rolledBack && compareResourceVersions(version, state.lease?.meta.resourceVersion ?? "") === "lower";
+  // The watch delivered a newer version while this response was in flight.
+  if (isOlder) return { state, effects: [] };
+  const wasRenewed = state.lease === undefined || isRenewed(state.lease, lease);
+  const highestVersion = rolledBack ? version : higherResourceVersion(state.highestVersion, version);
+  const seen: HeartbeatState = {
+    ...state,
+    lease,
+    isLeaseKnown: true,
+    highestVersion,
+    lastRenewalSeenMs: wasRenewed ? now : state.lastRenewalSeenMs,
+  };
+  const nextInstanceSinceMs = lease.nextInstance === state.lease?.nextInstance ? state.nextInstanceSinceMs : now;
+  return updateRole({ ...seen, nextInstanceSinceMs }, lease, rolledBack, now);
+}
+
+function updateRole(state: HeartbeatState, lease: SpeakerLease, rolledBack: boolean, now: number): Transition {
+  const isOwn = lease.instance === state.instance;
+  switch (state.role.type) {
+    case "waiting":
+      if (!isOwn) return { state, effects: [] };
+      // Renew at once: the previous process waits to see a renewal before it exits, and the node details in the Lease's
+      // annotations may be out of date.
+      return {
+        state: { ...state, role: { type: "acting" }, dueMs: now },
+        effects: [{ type: "acting", adopt: lease.previousInstance }],
+      };
+    case "acting":
+      // After an etcd restore the Lease may name an earlier process of this node. That process is dead, so this one
+      // keeps acting.
+      if (isOwn || lease.instance === "" || rolledBack) return { state, effects: [] };
+      // Detect the hand-over from the Lease itself. The watch may deliver it before the response arrives, and the
+      // response may be lost.
+      if (lease.previousInstance === state.instance) {
+        const to = lease.instance;
+        const role = { type: "handed", to, atRenewTime: lease.renewTime } as const;
+        return { state: { ...state, role, dueMs: now }, effects: [{ type: "handed-over", to }] };
+      }
+      return {
+        state: { ...state, role: { type: "lost", by: lease.instance } },
+        effects: [{ type: "lost", by: lease.instance }],
+      };
+    case "handed":
+      if (lease.instance === state.role.to && lease.renewTime === state.role.atRenewTime) {
+        return { state, effects: [] };
+      }
+      return {
+        state: { ...state, role: { type: "ended" } },
+        effects: [{ type: "successor-acting" }, { type: "ended" }],
+      };
+    case "lost":
+    case "ended":
+      return { state, effects: [] };
+    default:
+      return assertNever(state.role);
+  }
 }

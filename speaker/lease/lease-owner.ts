@@ -15,7 +15,7 @@ import type { Logger } from "../../lib/runtime/log.ts";
 /** At most one attempt is made per interval. */
 export const OWNER_ATTEMPT_INTERVAL_MS = 600_000;
 
-export interface LeaseOwnerOptions {
+interface LeaseOwnerOptions {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly node: string;

@@ -1,34 +1,34 @@
 /**
- * Tracks the Leases of all speakers (Berth's per-node processes, here called "peers"), to decide which are alive and
- * which node each MAC belongs to. A Lease's `instance` is its holderIdentity: the ID of the process that holds it.
+ * Tracks the Leases of all speakers, to decide which are alive and which node each MAC belongs to.
  *
  * A Lease has expired when the process that it names has not renewed it for 10 s on this node's monotonic clock. Writes
  * by other processes are no sign of life.
  *
- * A missing renewal means something only while the API watch delivers events. This node tests the watch with its own
- * Lease, which it renews every 3 s and receives through the same watch. While our own renewals are not seen, no Lease
- * is declared expired. After an API outage, a pause of this process or a dead watch, the age of every Lease restarts
- * when our next renewal is seen. Otherwise all nodes would look dead.
+ * A missing renewal means something only while the API watch delivers events, and a broken watch looks like an idle
+ * one. This node tests the watch with its own Lease, which it renews every 3 s and receives through the same watch.
+ * While our own renewals are not seen, no Lease is declared expired. After an API outage, a pause of this process or a
+ * dead watch, the age of every Lease restarts when our next renewal is seen. Otherwise all nodes would look dead.
  */
 
 import { withChanges } from "../../lib/collections/sharded-map.ts";
 import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
 import { isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import type { WallMsOf } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 
 /** After this long without a renewal, at least one was missed (3 s plus 20% jitter, plus a second for delivery). */
-export const LEASE_MISSED_MS = 4_600;
+const LEASE_MISSED_MS = 4_600;
 /**
  * If our own renewal has not been seen for this long (one late renewal plus its timeout), the watch can no longer be
  * trusted.
  */
-export const OUTAGE_MS = 6_000;
+const OUTAGE_MS = 6_000;
 /** If a successful renewal does not come through the watch within this time, the watch is dead. */
 export const WATCH_LAG_MAX_MS = 3_000;
 /** A MAC still counts as a peer's for this long after it was last listed in a Lease. */
-export const KNOWN_MAC_MS = 3_600_000;
+const KNOWN_MAC_MS = 3_600_000;
 
-export interface PeerLease {
+interface PeerLease {
   /** The last version seen. It is kept after deletion for as long as its MACs are remembered. */
   readonly lease: SpeakerLease;
   /** When the Lease was last seen to be renewed, created or deleted, in monotonic milliseconds. */
@@ -37,7 +37,7 @@ export interface PeerLease {
   readonly present: boolean;
 }
 
-export interface KnownMac {
+interface KnownMac {
   readonly node: string;
   /** When the MAC was last listed in a Lease; undefined while it still is. */
   readonly lastSeenMs: number | undefined;
@@ -81,7 +81,7 @@ export type PeersEffect =
    */
   { readonly type: "watch-dead" };
 
-export interface PeersStep {
+interface PeersStep {
   readonly state: PeersState;
   readonly effects: readonly PeersEffect[];
   readonly wakeAt: number | undefined;
@@ -159,9 +159,8 @@ export function hasMissedRenewal(state: PeersState, node: string, now: number): 
 }
 
 /**
- * The node that a MAC belongs to, if a Lease listed it within the last hour. Any other MAC belongs to a foreign host
- * (one outside the cluster). A Lease that has not been renewed for an hour does not count: its machine may have left
- * the cluster and been reused.
+ * The node that a MAC belongs to, if a Lease listed it within the last hour. Any other MAC belongs to a foreign host. A
+ * Lease that has not been renewed for an hour does not count: its machine may have left the cluster and been reused.
  */
 export function findMacOwner(state: PeersState, mac: string, now: number): string | undefined {
   const known = state.macs.get(mac);
@@ -169,6 +168,25 @@ export function findMacOwner(state: PeersState, mac: string, now: number): strin
   const unseenMs =
     known.lastSeenMs === undefined ? (msSinceRenewal(state, known.node, now) ?? 0) : now - known.lastSeenMs;
   return unseenMs < KNOWN_MAC_MS ? known.node : undefined;
+}
+
+export interface Now {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+/**
+ * Estimates the other nodes' wall clocks. A peer's time is its last `renewTime` plus the time since that renewal was
+ * seen, which is at most a few seconds slow for a running speaker. A node without a Lease is assumed to agree with this
+ * one.
+ */
+export function estimateWallClocks({ self, peers }: PeersState, now: Now): WallMsOf {
+  return (node) => {
+    const peer = node === self ? undefined : peers.get(node);
+    if (peer === undefined) return now.wallMs;
+    const renewedMs = Date.parse(peer.lease.renewTime);
+    return Number.isNaN(renewedMs) ? now.wallMs : renewedMs + now.monotonicMs - peer.changedMs;
+  };
 }
 
 /** True if our own renewal has not come through the watch for OUTAGE_MS, or never has. */

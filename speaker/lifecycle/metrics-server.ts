@@ -1,7 +1,7 @@
 /**
  * Serves /metrics on a host port that another program may already use (for example MetalLB's speaker in FRR mode).
- * Announcing addresses does not depend on the port. So if it is taken, Berth's speaker (its process on each node)
- * carries on, reports the problem in its log and in an event on its pod, and retries.
+ * Announcing addresses does not depend on the port. So if it is taken, the speaker carries on, reports the problem in
+ * its log and in an event on its pod, and retries.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { buildEvent } from "../../lib/model/event.ts";
@@ -15,7 +15,7 @@ const RETRY_MS = 60_000;
 /** Kubernetes deletes events after an hour, so the warning is repeated a little sooner. */
 const WARN_INTERVAL_MS = 50 * 60_000;
 
-export interface MetricsServerOptions extends HealthOptions {
+interface MetricsServerOptions extends HealthOptions {
   readonly api: Pick<KubeApi, "create">;
   readonly clock: Clock;
   /** If the name is empty, the speaker is not running in a pod and the problem is only logged. */

@@ -1,6 +1,7 @@
 /**
- * Start-up checks for the speaker, Berth's per-node process that announces Service addresses. They show whether a new
- * speaker process could take over from the one that is running on its node, as it must in a rolling update.
+ * Start-up checks, which show whether a new speaker process could take over from the one that is running on its node,
+ * as it must in a rolling update. The only object that they write is the speaker's Lease, so they miss admission
+ * webhooks that reject other writes.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { isForbidden } from "../../lib/kube/errors.ts";

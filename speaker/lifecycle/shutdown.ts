@@ -1,8 +1,6 @@
 /**
- * The speaker's shutdown sequence. Each node has a Lease, which names the speaker process that is "acting" (may
- * announce addresses) and is maintained by a state machine called the heartbeat. If a new speaker process is waiting on
- * this node, it gets the Lease and no address moves. Otherwise the Lease is marked as "leaving", and every address is
- * handed over to another node.
+ * The speaker's shutdown sequence. If a new speaker process is waiting on this node, it gets the node's Lease and no
+ * address moves. Otherwise the Lease is marked as "leaving", and every address is handed over to another node.
  *
  * One race is known. The Lease is marked as leaving, and another node starts announcing an address. Within about 100
  * ms, a new process starts waiting on this node and gets the Lease. The new process missed the other node's
@@ -67,7 +65,7 @@ export type LeaseEvent = "leaving" | "lease-transferred" | "successor-acting" | 
  * - "handed-over": the addresses went to other nodes, or there were none.
  * - "deadline": a timeout ended the shutdown.
  */
-export type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
+type ExitReason = "lease-given" | "lease-lost" | "handed-over" | "deadline";
 
 export type ShutdownEffect =
   /** For the Lease heartbeat: shutdown has begun, or all addresses are handed over and the Lease can be released. */
@@ -78,7 +76,7 @@ export type ShutdownEffect =
 /** The part of the speaker's state that the shutdown sequence reads and changes. */
 interface Lifecycle {
   readonly ownLease: OwnLease;
-  /** undefined until the process is told to stop. */
+  /** undefined until the process gets a signal to stop. */
   readonly shutdown: ShutdownState | undefined;
 }
 

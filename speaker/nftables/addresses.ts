@@ -1,4 +1,7 @@
-/** Selects the addresses that Berth's nftables table covers, and plans the replies to ping for them. */
+/**
+ * Selects the addresses that Berth's nftables table covers, and plans the replies to ping for them. A ping from a node
+ * or a pod gets its reply from that same node.
+ */
 import { checkUsable, type Family, formatIp, parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, formatRange, type IpRange, parseCidr } from "../../lib/address/range.ts";
 import { hasBgpPeers, usesLayer2 } from "../../lib/model/bgp/rules.ts";
@@ -7,7 +10,7 @@ import type { Link } from "../sockets/link.ts";
 import type { PingPlan } from "./rules.ts";
 
 export interface ServedAddress {
-  /** Of the VirtualIP. */
+  /** The VirtualIP's name. */
   readonly name: string;
   readonly address: string;
   readonly family: Family;
@@ -27,7 +30,8 @@ export function toServedAddress(vip: VirtualIP): ServedAddress | undefined {
 
 /**
  * The sources that may reach any of the address's Services. As with kube-proxy, a Service that lists no range of the
- * address's family is open to all. A range that cannot be parsed allows no source.
+ * address's family is open to all. A range that cannot be parsed allows no source. A VirtualIP lists only the first 256
+ * of a Service's loadBalancerSourceRanges.
  */
 function allowedSources({ services }: VirtualIP, family: Family): readonly string[] | undefined {
   const isOfFamily = (range: string): boolean => range.includes(":") === (family === 6);

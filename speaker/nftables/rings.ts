@@ -2,12 +2,15 @@
  * Finds the next node in each address's ring: its holder and its living previous holders, in the order of their names.
  * Nodes outside the ring forward to a member too. They then already have the right rules when the address moves to
  * them, so a move needs no coordination.
+ *
+ * The nodes' clocks need not agree, but setting a previous holder's clock forward shortens its time in the ring. Until
+ * a dead previous holder's Lease expires, its connections hang.
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { SpeakerInterface } from "../../lib/model/speaker-interface.ts";
 import { drainingHolders } from "../../lib/model/virtual-ip.ts";
-import { estimateWallClocks, type Now } from "../lease/peer-clocks.ts";
 import type { PeersState } from "../lease/peer-leases.ts";
+import { estimateWallClocks, type Now } from "../lease/peer-leases.ts";
 import type { Link } from "../sockets/link.ts";
 import type { ServedAddress } from "./addresses.ts";
 import type { Hop } from "./rules.ts";

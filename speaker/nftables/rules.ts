@@ -10,6 +10,10 @@
  * through another holder. Conntrack then finds the packet INVALID, or matches it to the closed connection, depending on
  * the sequence numbers. The node cannot tell it from a stray or last segment of its own connection, so it offers it to
  * the others: the packet makes a full round, and comes back unless another node knows it.
+ *
+ * Limit: after two moves within two minutes, an earlier holder may still have the entry of a closed connection from the
+ * same client port. The open connection survives, but that entry can swallow its FIN or RST, most often with
+ * nf_conntrack_tcp_be_liberal. If two nodes have such entries, the connection can break.
  */
 import type { Family } from "../../lib/address/ip.ts";
 
@@ -39,7 +43,7 @@ export interface Hop {
   readonly isMember: boolean;
 }
 
-export interface KeepConnectionsPlan {
+interface KeepConnectionsPlan {
   readonly hops: readonly Hop[];
   /** The interfaces that lead to clients or routers. */
   readonly interfaceIndexes: readonly number[];

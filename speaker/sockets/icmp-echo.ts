@@ -13,7 +13,7 @@
  */
 import { read16, write16 } from "./bytes.ts";
 
-export const ECHO_BYTES = 8;
+const ECHO_BYTES = 8;
 const TYPES = { 4: { request: 8, reply: 0 }, 6: { request: 128, reply: 129 } } as const;
 const IPV4_HEADER_BYTES = 20;
 

@@ -1,8 +1,7 @@
 /**
- * System calls for the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. They are made
- * through the koffi FFI (the host's libc, on 64-bit little-endian Linux), because neither Node.js nor the raw-socket
- * package has AF_PACKET sockets. That package also hides the IPv6 hop limit, which RFC 4861 requires us to check, so it
- * is used only for ICMP echo (ping.ts).
+ * System calls for the frame worker. They are made through the koffi FFI (the host's libc, on 64-bit little-endian
+ * Linux), because neither Node.js nor the raw-socket package has AF_PACKET sockets. That package also hides the IPv6
+ * hop limit, which RFC 4861 requires us to check, so it is used only for ICMP echo (ping.ts).
  *
  * Koffi passes a Uint8Array as the address of its memory and keeps it alive during the call. An address stored inside
  * another structure (iovec, msghdr, sock_fprog) keeps nothing alive. Code that builds such a structure must hold

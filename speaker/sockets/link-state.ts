@@ -1,6 +1,6 @@
 /**
- * A pure state machine that tracks this node's links and addresses from rtnetlink dumps and events. Each step takes one
- * input and returns the new state and its "effects": the dump requests that the caller must send.
+ * A pure state machine that tracks this node's links and addresses from rtnetlink dumps and events. Its only effects
+ * are dump requests.
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Link, LinkAddress } from "./link.ts";
@@ -51,9 +51,9 @@ export interface LinksState {
   readonly addresses: ReadonlyMap<string, Entry<LinkAddress & { readonly index: number }>>;
 }
 
-export type LinksEffect = { readonly type: "dump-links" | "dump-addresses"; readonly sequence: number };
+type LinksEffect = { readonly type: "dump-links" | "dump-addresses"; readonly sequence: number };
 
-export interface LinksStep {
+interface LinksStep {
   readonly state: LinksState;
   readonly effects: readonly LinksEffect[];
 }

@@ -13,10 +13,10 @@ import { formatMac } from "../../lib/address/mac.ts";
 import { fail, ok, type Result } from "../../lib/runtime/result.ts";
 
 export const RTM_NEWLINK = 16;
-export const RTM_DELLINK = 17;
+const RTM_DELLINK = 17;
 export const RTM_GETLINK = 18;
 export const RTM_NEWADDR = 20;
-export const RTM_DELADDR = 21;
+const RTM_DELADDR = 21;
 export const RTM_GETADDR = 22;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
@@ -78,7 +78,7 @@ export interface LinkMessage {
   readonly hasPathChanged: boolean;
 }
 
-export interface AddressMessage {
+interface AddressMessage {
   readonly type: "address" | "address-gone";
   readonly index: number;
   readonly address: string;
@@ -103,7 +103,7 @@ export type NetlinkMessage =
   | { readonly type: "error"; readonly sequence: number; readonly errno: number }
   | { readonly type: "other" };
 
-export type NetlinkParseError = "netlink-short" | "netlink-length" | "netlink-attribute";
+type NetlinkParseError = "netlink-short" | "netlink-length" | "netlink-attribute";
 
 /** A dump request for all links or all addresses of both families. */
 export function encodeDumpRequest(

@@ -1,6 +1,6 @@
 /**
- * Wraps poll(2) for the frame worker, the thread that owns the packet sockets and replies to ARP and NDP. It also polls
- * an eventfd, which the main thread writes to wake the worker after posting a message to it.
+ * Wraps poll(2) for the frame worker. It also polls an eventfd, which the main thread writes to wake the worker after
+ * posting a message to it.
  */
 import { checkSyscall, EINTR, errno, libc, POLLERR, POLLIN, SOCK_CLOEXEC, SOCK_NONBLOCK } from "./libc.ts";
 

@@ -22,7 +22,7 @@ const IP_HEADER = -0x10_0000;
 /** Where the IP header has the TTL or hop limit. */
 const TTL_OFFSETS = { 4: 8, 6: 7 } as const;
 
-export interface UdpOptions {
+interface UdpOptions {
   /** A link-local address needs a zone, as in "fe80::1%eth0". */
   readonly address: string;
   /** The socket takes the first free port of this range. It never shares a port with another socket. */

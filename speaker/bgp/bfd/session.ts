@@ -45,7 +45,7 @@ export interface BfdSession {
   poll: { readonly txMs: number; readonly rxMs: number; isSent: boolean } | undefined;
 }
 
-export interface BfdOutput {
+interface BfdOutput {
   readonly packet: BfdPacket | undefined;
   /** The session was up, and the path to the router has failed. */
   readonly hasFailed: boolean;

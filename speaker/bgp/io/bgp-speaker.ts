@@ -31,7 +31,7 @@ import { PasswordWatcher } from "./password-watcher.ts";
 import { RouterDiscovery } from "./router-discovery.ts";
 import { SettledEndpoints } from "./settled-endpoints.ts";
 
-export interface BgpSpeakerOptions {
+interface BgpSpeakerOptions {
   readonly node: string;
   /** The ID of this speaker process. */
   readonly instance: string;

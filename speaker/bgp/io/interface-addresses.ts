@@ -31,7 +31,7 @@ export interface SessionAddressOptions {
   readonly internalIps?: () => readonly string[];
 }
 
-export interface SourceAddress {
+interface SourceAddress {
   /** Undefined leaves the choice to the kernel. */
   readonly bindTo: string | undefined;
   /** The address that the router will see; "" if that is unknown. */

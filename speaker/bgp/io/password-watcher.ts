@@ -24,7 +24,7 @@ import {
 /** How long `isLoading` waits for a slow Secret. */
 const LOAD_TIMEOUT_MS = 2_000;
 
-export interface PasswordWatcherOptions {
+interface PasswordWatcherOptions {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly deps: InformerDeps;

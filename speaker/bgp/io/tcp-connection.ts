@@ -22,7 +22,7 @@ export interface ConnectionOptions {
 }
 
 /** None of these is called synchronously, or after `close`. */
-export interface ConnectionEvents {
+interface ConnectionEvents {
   onConnect(): void;
   /** The buffer is reused after the call. */
   onData(bytes: Uint8Array): void;

@@ -20,7 +20,7 @@ import { BfdMonitor, type BfdUser } from "./bfd/bfd-monitor.ts";
 import type { SessionAddressOptions } from "./interface-addresses.ts";
 import { SessionRunner } from "./session-runner.ts";
 
-export interface BgpEngineOptions extends SessionAddressOptions {
+interface BgpEngineOptions extends SessionAddressOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /**

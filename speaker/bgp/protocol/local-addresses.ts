@@ -1,4 +1,7 @@
-/** Chooses a session's source address, next hops and router ID from the node's addresses. */
+/**
+ * Chooses a session's source address, next hops and router ID from the node's addresses. It avoids floating addresses,
+ * such as kube-vip's and keepalived's, and keeps an address for as long as it exists.
+ */
 import { checkUsable, type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { subnetContains } from "../../../lib/address/range.ts";
 import type { SessionConfig } from "../engine.ts";

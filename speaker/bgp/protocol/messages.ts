@@ -3,7 +3,7 @@ import type { Family } from "../../../lib/address/ip.ts";
 import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
 import { read16, read32 } from "../../sockets/bytes.ts";
 
-export const MARKER_BYTES = 16;
+const MARKER_BYTES = 16;
 export const HEADER_BYTES = 19;
 export const MESSAGE_MAX_BYTES = 4_096;
 /** Stands for a four-byte AS number in a two-byte field (RFC 6793). */
@@ -75,7 +75,7 @@ const RESTART_STATE_BIT = 0x8000;
 const RESTART_MAX_SECONDS = 0xfff;
 const FORWARDING_STATE_BIT = 0x80;
 
-export interface OwnOpen {
+interface OwnOpen {
   readonly asn: number;
   readonly holdSeconds: number;
   readonly routerId: number;
@@ -107,7 +107,7 @@ export function createOpen(open: OwnOpen): Message {
   return createMessage("open", [...fixed, parameters.length, ...parameters]);
 }
 
-export interface RouterOpen {
+interface RouterOpen {
   readonly asn: number;
   readonly holdSeconds: number;
   readonly routerId: number;

@@ -71,6 +71,9 @@ export class RetrySchedule {
  *
  * After each sign of a conflict, the node stays away for as long as the conflict has lasted. It thus leaves the other
  * speaker time to restart, but soon follows a predecessor whose connection was only slow to end.
+ *
+ * On a link-local session, the node cannot see the other connection in the socket table, so it can displace it a few
+ * times before it stays away.
  */
 export class ConflictBackOff {
   /** No connection may be opened before this time. */

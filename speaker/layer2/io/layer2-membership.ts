@@ -5,6 +5,12 @@
  *
  * The controller says whether the speaker may leave. The speaker stays or joins anyway while a VirtualIP needs it, so
  * that an edit of a Node's labels takes effect without the controller.
+ *
+ * A speaker narrows its watches 5 to 10 s after the controller's annotation, and then sets the label. To rejoin, it
+ * lists the Nodes and Leases first. A new speaker lists all Nodes once, and stays in the group for about ten seconds.
+ *
+ * Limit: until an unselected speaker notices that its kernel replies for an address, within 5 s, its node looks like a
+ * foreign host.
  */
 import { parseIp } from "../../../lib/address/ip.ts";
 import { usesLayer2 } from "../../../lib/model/bgp/rules.ts";
@@ -20,7 +26,7 @@ import type { WatchEvent } from "../../watches.ts";
 import { isAnsweredByKernel, type KernelNetworkState } from "../candidates/kernel-replies.ts";
 import { findProxyArpInterface } from "../candidates/proxy-arp.ts";
 
-export interface Layer2MembershipOptions {
+interface Layer2MembershipOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -35,7 +41,7 @@ export interface Layer2MembershipOptions {
 
 export class Layer2Membership {
   readonly #options: Layer2MembershipOptions;
-  /** Those that the election handles. */
+  /** The VirtualIPs that the election handles, by name. */
   readonly #vips = new Map<string, VirtualIP>();
   #state: "starting" | "outside" | "joining" | "member" = "starting";
   #labels: Labels = {};

@@ -1,10 +1,6 @@
 /**
- * The I/O layer around the pure main loop of the speaker, Berth's agent on each node. It connects the loop to the
- * watches, the heartbeat (which renews this node's Lease) and the frame worker (the thread that sends and receives ARP
- * and NDP frames), and executes the actions ("effects") that the loop returns.
- *
- * A "holder record" is `VirtualIP.status.holder`. It names the node that announces the address, and its "epoch" rises
- * with each change of holder.
+ * The shell of the layer 2 main loop. It takes the inputs from the watches, the heartbeat and the worker, and executes
+ * the effects that the loop returns.
  */
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
@@ -13,7 +9,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
-import { estimateWallClocks } from "../../lease/peer-clocks.ts";
+import { estimateWallClocks } from "../../lease/peer-leases.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Effect } from "../election/types.ts";
 import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
@@ -32,20 +28,15 @@ import { failoverDurationMs, StateReporter } from "./state-reporter.ts";
 import { WirelessWarning } from "./wireless-warning.ts";
 
 /** The main thread's connection to the frame worker: a FramePort, or a fake in tests. */
-export interface FramePortLike {
+interface FramePortLike {
   send(message: ToWorker): void;
   onMessage(callback: (message: FromWorker) => void): void;
 }
 
-/** What the main loop needs from the heartbeat, which manages this node's Lease. */
-export interface HeartbeatPort {
-  /** Sets the description of this node's interfaces and health that is published in the Lease. */
+/** What the main loop needs from the heartbeat. */
+interface HeartbeatPort {
   setNodeInfo(nodeInfo: SpeakerNodeInfo): void;
-  /**
-   * On "shutdown", the heartbeat passes the Lease to the next speaker process on this node. If there is none, the
-   * heartbeat marks the Lease as leaving, which asks other nodes to take over this node's addresses. On "release", it
-   * gives the Lease up.
-   */
+  /** See `Heartbeat.shutdown` and `Heartbeat.release`. */
   send(input: "shutdown" | "release"): void;
 }
 
@@ -88,11 +79,8 @@ export class Layer2Speaker {
   readonly #events: EventWriter;
   readonly #kernel = new KernelReader((input) => this.post(input));
   readonly #stateReporter: StateReporter;
-  /** Warns about the use of a Wi-Fi interface. */
   readonly #wireless: WirelessWarning;
-  /** Logs dropped frames. */
   readonly #dropLog: DropLog;
-  /** Logs which nodes may announce each address. */
   readonly #candidateLog: CandidateLog;
   #ready = false;
   #workerFailure: string | undefined;
@@ -292,7 +280,6 @@ export class Layer2Speaker {
     });
   }
 
-  /** Writes a condition to the VirtualIP's status. `effect.condition` is that condition, not a claim to the address. */
   #writeCondition(effect: Extract<Effect, { type: "condition" }>): void {
     const { api, clock, log } = this.#options;
     this.#otherLimiter.run(`condition ${effect.name} ${effect.condition.type}`, async () => {

@@ -37,8 +37,8 @@ export interface HostState {
   readonly isTcpLoose: boolean;
 }
 
-export interface NftablesKeeperOptions {
-  /** Those that are turned on. */
+interface NftablesKeeperOptions {
+  /** The features that are turned on. */
   readonly features: readonly NftablesFeature[];
   readonly node: string;
   readonly instance: string;
@@ -97,8 +97,8 @@ export class NftablesKeeper implements Protocol {
   }
 
   /**
-   * Ends forwarding on time, renews the tables, and restores them after a firewall reload. Resolves when the tables are
-   * up to date.
+   * Ends forwarding on time, renews the tables, and restores them after a firewall reload has deleted them. A moved
+   * connection that sends before they are restored is reset. Resolves when the tables are up to date.
    */
   poll(): Promise<void> {
     this.#isCheckDue = true;

@@ -10,7 +10,7 @@ import { renderDelete } from "../rules.ts";
 import { NftablesKeeper } from "./keeper.ts";
 import { hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
 
-export interface NftablesProtocol extends Protocol {
+interface NftablesProtocol extends Protocol {
   /** Call it after each step of the layer 2 main loop. */
   onLayer2Step?(): void;
 }

@@ -20,7 +20,7 @@ interface Session {
   isEstablished: boolean;
 }
 
-export class SimulatedSpeaker extends Harness {
+class SimulatedSpeaker extends Harness {
   readonly instance: string;
   #secretVersion = 0;
   open = new Map<string, Session>();

@@ -43,7 +43,7 @@ export async function hold(addresses: readonly string[]): Promise<void> {
   await agent.waitFor((m) => m.type === "applied" && m.generation === wanted);
 }
 
-export const isReplyFor = (frame: string, ip: string) =>
+const isReplyFor = (frame: string, ip: string) =>
   frame.slice(24, 44) === "08060001080006040002" && frame.slice(56, 64) === ip;
 /** The ARP replies for this address among the frames captured from index `from` on. */
 export const repliesFor = (address: string, from: number, since = 0) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { nextPreviousHolders } from "../../../lib/model/virtual-ip.ts";
-import { estimateWallClocks } from "../../../speaker/lease/peer-clocks.ts";
+import { estimateWallClocks } from "../../../speaker/lease/peer-leases.ts";
 import { toServedAddress } from "../../../speaker/nftables/addresses.ts";
 import { type Layer2View, planHops } from "../../../speaker/nftables/rings.ts";
 import { FAR_FUTURE, LINKS, viewOf, vip } from "./fixtures.ts";

@@ -1,4 +1,7 @@
-/** Runs the BFD sessions that share a local address and port, with real sockets and timers. */
+/**
+ * Runs the BFD sessions that share a local address and port, with real sockets and timers. They also share one source
+ * port.
+ */
 import { systemClock } from "../../../../lib/runtime/clock.ts";
 import { systemRandom } from "../../../../lib/runtime/random.ts";
 import { openUdpSocket, type UdpSocket } from "../../../sockets/udp.ts";
