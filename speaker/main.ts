@@ -1,13 +1,12 @@
 /**
  * The entry point of the speaker. It connects the protocols (see protocol.ts) to the watches, to the heartbeat and to
- * the start-up and shutdown sequences. Layer 2 always runs, because its main loop also produces the node info and
- * drives the shutdown.
+ * the start-up and shutdown sequences.
  */
 import { randomUUID } from "node:crypto";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
-import { instanceId, LEASE_EXPIRY_MS, type SpeakerLease } from "../lib/model/speaker-lease.ts";
+import { instanceId } from "../lib/model/speaker-lease.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { startHealthServer } from "../lib/runtime/health.ts";
@@ -17,7 +16,7 @@ import { onShutdown } from "../lib/runtime/shutdown.ts";
 import { type StartupSteps, startProgram } from "../lib/runtime/startup.ts";
 import { createBgpProtocol } from "./bgp/io/protocol.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
-import { type ProxyMonitor, startProxyMonitor } from "./host/proxy-monitor.ts";
+import { createProxyMonitor } from "./host/proxy-monitor.ts";
 import { Layer2Protocol } from "./layer2/io/protocol.ts";
 import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
 import { Heartbeat } from "./lease/heartbeat-loop.ts";
@@ -36,123 +35,98 @@ start(flags, log).catch((thrown) => {
   process.exit(1);
 });
 
-interface Speaker {
-  readonly context: ProtocolContext;
-  readonly watches: Watches;
-  readonly layer2: Layer2Protocol;
-  /** Including layer 2. */
-  readonly protocols: readonly Protocol[];
+/**
+ * Every call reaches the protocols in this order. BGP and layer 2 both defer their work with setImmediate, so the order
+ * also decides which of them handles an event first.
+ */
+function createProtocols(context: ProtocolContext): readonly Protocol[] {
+  const layer2 = new Layer2Protocol(context);
+  return [createBgpProtocol(context), layer2, createNftablesProtocol(context, layer2)];
 }
 
 async function start(flags: SpeakerFlags, log: ProgramLogger): Promise<void> {
-  const { context, watches, layer2, protocols } = assemble(flags, log);
-  const { node, instance, namespace, heartbeat } = context;
-  setInterval(() => layer2.speaker.readKernel(), POLL_MS);
+  const context = createContext(flags, log, (call) => protocols.forEach(call));
+  const protocols = createProtocols(context);
+  const { node, instance, namespace, heartbeat, watches, proxy } = context;
+  proxy.start();
   for (const protocol of protocols) if (protocol.poll) setInterval(() => protocol.poll?.(), POLL_MS);
-  if (flags.announceEvery > 0) setInterval(() => layer2.speaker.announceAgain(), flags.announceEvery * 1_000);
   onShutdown(async () => {
-    await layer2.speaker.leave();
+    await Promise.all(protocols.map((protocol) => protocol.leave?.()));
     // The heartbeat has usually stopped BGP by now, but not if the API server is unreachable.
     await Promise.all(protocols.map((protocol) => protocol.stop?.()));
   }, log);
   log.info({ node, instance, namespace }, "Starting speaker");
+  const firstProblem = (check: (protocol: Protocol) => string | undefined): string | undefined =>
+    protocols.map(check).find((problem) => problem !== undefined);
+  const readinessProblem = () => firstProblem((protocol) => protocol.notReady?.());
+  const livenessProblem = () => firstProblem((protocol) => protocol.notAlive?.());
   const steps: StartupSteps = {
     preflight: () => speakerPreflight({ ...context, tryPacketSocket }),
     startWork: () => {
       watches.start();
       for (const protocol of protocols) protocol.start?.();
     },
-    notReady: () => takeOverProblem(instance, heartbeat.lease, firstProblem(protocols, heartbeat.lease)),
-    listen: () => openPorts(context, layer2),
+    notReady: () => {
+      const problem = readinessProblem() ?? firstProblem((protocol) => protocol.takeOverProblem?.(heartbeat.lease));
+      return takeOverProblem(instance, heartbeat.lease, problem);
+    },
+    listen: async () => {
+      const health = { readinessProblem, livenessProblem, log };
+      await startHealthServer({ ...health, port: flags.probePort, host: "127.0.0.1" });
+      const pod = { namespace, name: flags.podName, uid: flags.podUid };
+      serveMetrics({
+        ...health,
+        host: flags.healthHost,
+        port: flags.healthPort,
+        api: context.api,
+        clock: systemClock,
+        pod,
+      });
+    },
   };
   await startProgram(flags.startupSocket, steps, log);
 }
 
-function assemble(flags: SpeakerFlags, log: ProgramLogger): Speaker {
+/** Creates the shared components. None of them calls `forEachProtocol` before it has been started. */
+function createContext(
+  flags: SpeakerFlags,
+  log: ProgramLogger,
+  forEachProtocol: (call: (protocol: Protocol) => void) => void,
+): ProtocolContext {
   const { nodeName: node, namespace } = flags;
   const instance = instanceId(flags.podUid, randomUUID());
   const api = createKubeApi({ config: loadKubeConfig(flags.kubeconfig), userAgent: "berth-speaker" });
   const deps = { clock: systemClock, random: systemRandom, log };
   const common = { ...deps, api, namespace, node, instance };
+  const leaseOwner = new LeaseOwner(common);
   const heartbeat = new Heartbeat({
     ...common,
     onEvent: (event) => {
-      for (const listener of [bgp, layer2, watches, nftables]) listener.onHeartbeatEvent(event);
+      forEachProtocol((protocol) => protocol.onHeartbeatEvent(event));
+      watches.onHeartbeatEvent(event);
     },
   });
-  const context: ProtocolContext = { ...common, flags, heartbeat };
-  const bgp = createBgpProtocol(context);
-  const layer2: Layer2Protocol = new Layer2Protocol(context, {
-    setScope: (scope) => watches.setScope(scope),
-    relistIfStale: (all) => {
-      watches.relistIfStale(all);
-      if (all) for (const protocol of protocols) protocol.relistIfStale?.();
-    },
-    onReady: () => startHeartbeat(context, layer2, proxy),
-    onStep: () => nftables.onLayer2Step?.(),
-  });
-  const proxy = startProxyMonitor({
-    ...deps,
-    onReady: (isReady) => {
-      for (const listener of [layer2, bgp]) listener.onProxyReady(isReady);
-    },
-    onSeen: (isSeen) => heartbeat.setProxySeen(isSeen),
-  });
-  const nftables = createNftablesProtocol(context, layer2.speaker, proxy);
-  const protocols: readonly Protocol[] = [bgp, nftables, layer2];
-  const leaseOwner = new LeaseOwner(common);
   const watches = new Watches({
     ...common,
     deps,
-    post: (event) => {
-      for (const protocol of protocols) protocol.onWatchEvent?.(event);
-    },
+    post: (event) => forEachProtocol((protocol) => protocol.onWatchEvent?.(event)),
     onLease: (name, lease) => {
-      layer2.onLease(name, lease);
+      forEachProtocol((protocol) => protocol.onLease?.(name, lease));
       if (name !== node) return;
       heartbeat.observeLease(lease);
       leaseOwner.observeLease(lease);
-      if (lease !== undefined) layer2.membership.onOwnLease(lease);
     },
-    onScope: (scope) => layer2.membership.onScope(scope),
+    onScope: (scope) => forEachProtocol((protocol) => protocol.onScope?.(scope)),
     onLogLevel: createLogLevelHandler(log, node),
   });
-  return { context, watches, layer2, protocols };
-}
-
-/** Starts at the end, with layer 2, because the problems of the others mean little until the caches have synced. */
-function firstProblem(protocols: readonly Protocol[], lease: SpeakerLease | undefined): string | undefined {
-  for (const protocol of protocols.toReversed()) {
-    const problem = protocol.takeOverProblem?.(lease);
-    if (problem !== undefined) return problem;
-  }
-  return undefined;
-}
-
-async function openPorts({ flags, api, clock, log }: ProtocolContext, { speaker }: Layer2Protocol): Promise<void> {
-  const health = { readinessProblem: () => speaker.notReady(), livenessProblem: () => speaker.notAlive(), log };
-  await startHealthServer({ ...health, port: flags.probePort, host: "127.0.0.1" });
-  const { healthHost: host, healthPort: port, namespace, podName, podUid } = flags;
-  serveMetrics({ ...health, host, port, api, clock, pod: { namespace, name: podName, uid: podUid } });
-}
-
-/**
- * Starts the heartbeat once the previous process's Lease is known. That Lease may list lost uplinks, which the uplink
- * check posts to the main loop. setImmediate lets the loop process the list first, so that the first Lease write does
- * not report those uplinks as working.
- */
-function startHeartbeat({ flags, heartbeat }: ProtocolContext, layer2: Layer2Protocol, proxy: ProxyMonitor): void {
-  proxy.startWait();
-  if (wasProxyReady(layer2.ownLease)) proxy.assumeReady();
-  if (flags.uplinkCheck) layer2.startUplinkCheck();
-  setImmediate(() => heartbeat.start());
-}
-
-/**
- * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it was renewed so recently
- * that the node cannot have rebooted since.
- */
-function wasProxyReady(lease: SpeakerLease | undefined): boolean {
-  if (lease === undefined || !lease.nodeInfo.proxyReady) return false;
-  return Math.abs(systemClock.wallMs() - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
+  const proxy = createProxyMonitor({
+    ...deps,
+    onReady: (isReady) => forEachProtocol((protocol) => protocol.onProxyReady?.(isReady)),
+    onSeen: (isSeen) => heartbeat.setProxySeen(isSeen),
+  });
+  const relistIfStale = (all: boolean): void => {
+    watches.relistIfStale(all);
+    if (all) forEachProtocol((protocol) => protocol.relistIfStale?.());
+  };
+  return { ...common, flags, heartbeat, watches, proxy, relistIfStale };
 }

@@ -4,9 +4,11 @@ import type { Clock } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { SpeakerFlags } from "./flags.ts";
+import type { ProxyMonitor } from "./host/proxy-monitor.ts";
 import type { Heartbeat } from "./lease/heartbeat-loop.ts";
 import type { HeartbeatEvent } from "./lease/heartbeat-types.ts";
-import type { WatchEvent } from "./watches.ts";
+import type { WatchScope } from "./node-watches.ts";
+import type { WatchEvent, Watches } from "./watches.ts";
 
 /**
  * What main.ts calls on layer 2, BGP and nftables. A protocol omits the methods that it does not need. Each protocol
@@ -16,15 +18,27 @@ export interface Protocol {
   /** Starts the protocol's own watches. Called after the preflight checks, when the shared watches have started. */
   start?(): void;
   onWatchEvent?(event: WatchEvent): void;
+  /** Takes any speaker's Lease that is within the watches' scope; undefined if it was deleted. */
+  onLease?(node: string, lease: SpeakerLease | undefined): void;
+  /** Called once the watches have the scope that `Watches.setScope` requested. */
+  onScope?(scope: WatchScope): void;
   /** A protocol may act for the node only between the events "acting" and "handed-over" or "lost". */
   onHeartbeatEvent(event: HeartbeatEvent): void;
+  /** Called once at the start, and whenever the readiness of kube-proxy changes. */
+  onProxyReady?(isReady: boolean): void;
   /** Relists the protocol's own watches. Called when all shared ones are relisted because their connection seems dead. */
   relistIfStale?(): void;
   /** Called every few seconds, for state that has no change notifications. */
   poll?(): void;
-  /** Why this process is not ready to replace the one that `lease` names; undefined if it is. */
+  /** For the readiness and startup probes: why the protocol does not work yet; undefined if it does. */
+  notReady?(): string | undefined;
+  /** For the liveness probe: why the process must be restarted; undefined if it is healthy. */
+  notAlive?(): string | undefined;
+  /** For the startup probe, once all protocols are ready: why this process must not replace the one in `lease` yet. */
   takeOverProblem?(lease: SpeakerLease | undefined): string | undefined;
-  /** Stops announcing for good. Called last in a shutdown, when the addresses or the Lease have been handed over. */
+  /** Begins a shutdown. Resolves when the addresses have moved to other nodes, or the Lease to the next process. */
+  leave?(): Promise<void>;
+  /** Stops announcing for good. Called when all protocols have left. */
   stop?(): Promise<void>;
 }
 
@@ -41,4 +55,8 @@ export interface ProtocolContext {
   readonly log: Logger;
   /** Protocols publish their state in this node's Lease through it. */
   readonly heartbeat: Heartbeat;
+  readonly watches: Watches;
+  readonly proxy: ProxyMonitor;
+  /** Call it when the Lease watch seems dead. Relists the Leases, and with `all` every watch of every protocol. */
+  readonly relistIfStale: (all: boolean) => void;
 }

@@ -39,6 +39,8 @@ const LOOPBACKS: readonly string[] = ["127.0.0.1", "::1"];
 const ADDRESSES_MAX = 8;
 
 export interface ProxyMonitor {
+  /** Checks at once, and again 5 s after each round ends. */
+  start(): void;
   /**
    * Begins the start-up wait. Until it ends, a closed health port means that kube-proxy is not ready yet. Afterwards it
    * means that kube-proxy is not installed. Call this once the API server has been reached.
@@ -50,8 +52,7 @@ export interface ProxyMonitor {
   stop(): void;
 }
 
-/** Checks at once, and again 5 s after each round ends. */
-export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
+export function createProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
   const { clock, log, onReady, addresses = ownAddresses, scheduler = systemScheduler } = options;
   const checkHealth = options.checkHealth ?? ((host) => probeHealth(host, PROXY_PORT, "/healthz", PROXY_TIMEOUT_MS));
   let health: ProxyHealth = initialProxyHealth();
@@ -84,10 +85,12 @@ export function startProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     setHealth(stepProxyHealth(health, results, clock.monotonicMs()));
     cancel = scheduler.after(PROXY_POLL_MS, () => void poll());
   };
-  onReady(health.ready);
-  options.onSeen?.(false);
-  void poll();
   return {
+    start: () => {
+      onReady(health.ready);
+      options.onSeen?.(false);
+      void poll();
+    },
     startWait: () => setHealth(startProxyWait(health, clock.monotonicMs())),
     assumeReady: () => setHealth(assumeProxyReady(health)),
     presence: () => proxyPresence(health, clock.monotonicMs()),

@@ -1,33 +1,35 @@
-/** Assembles layer 2 from its main loop, the frame worker, the group membership and the uplink check. */
-import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+/**
+ * Assembles layer 2 from its main loop, the frame worker, the group membership and the uplink check. It runs even on a
+ * node that only uses BGP, because its main loop also produces the node info, starts the heartbeat and drives the
+ * shutdown.
+ */
+
+import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { uplinkTargets } from "../../eligibility/uplink.ts";
 import { startUplinkMonitor } from "../../host/uplink-monitor.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { WatchScope } from "../../node-watches.ts";
 import type { Protocol, ProtocolContext } from "../../protocol.ts";
 import { exitImmediately } from "../../sockets/libc.ts";
+import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
+import type { SpeakerState } from "../node/state.ts";
 import { FramePort } from "../worker/frame-port.ts";
 import { heartbeatEventToInputs } from "./heartbeat-inputs.ts";
 import { Layer2Membership } from "./layer2-membership.ts";
-import { Layer2Speaker, type Layer2SpeakerOptions } from "./layer2-speaker.ts";
-
-/** The calls from layer 2 to the rest of the speaker. */
-interface Layer2Hooks extends Pick<Layer2SpeakerOptions, "relistIfStale" | "onReady" | "onStep"> {
-  readonly setScope: (scope: WatchScope) => void;
-}
+import { Layer2Speaker } from "./layer2-speaker.ts";
 
 export class Layer2Protocol implements Protocol {
-  readonly speaker: Layer2Speaker;
-  readonly membership: Layer2Membership;
-  readonly #frames = new FramePort();
   readonly #context: ProtocolContext;
+  readonly #frames = new FramePort();
+  readonly #speaker: Layer2Speaker;
+  readonly #membership: Layer2Membership;
+  #onStep = (): void => {};
 
-  constructor(context: ProtocolContext, { setScope, ...hooks }: Layer2Hooks) {
-    const { flags, node, instance, api, clock, log, heartbeat } = context;
+  constructor(context: ProtocolContext) {
+    const { flags, node, instance, api, clock, log, heartbeat, watches, relistIfStale } = context;
     this.#context = context;
-    this.speaker = new Layer2Speaker({
-      ...hooks,
+    this.#speaker = new Layer2Speaker({
       node,
       instance,
       announcesDespiteExcludeLabel: !flags.strictExcludeLabel,
@@ -40,67 +42,114 @@ export class Layer2Protocol implements Protocol {
         setNodeInfo: (nodeInfo) => heartbeat.setNodeInfo(nodeInfo),
         send: (input) => (input === "shutdown" ? heartbeat.shutdown() : heartbeat.release()),
       },
+      relistIfStale,
+      onReady: () => this.#startHeartbeat(),
+      onStep: () => this.#onStep(),
       connectionDrainMs: flags.keepConnections ? flags.connectionDrainSeconds * 1_000 : undefined,
     });
-    this.speaker.onForcedExit(async () => {
+    this.#speaker.onForcedExit(async () => {
       // Exit, so that the container is restarted.
       await this.#frames.close();
       exitImmediately(1);
     });
-    this.membership = new Layer2Membership({
+    this.#membership = new Layer2Membership({
       node,
       clock,
       log,
-      post: (event) => this.speaker.post(event),
-      readKernel: () => this.speaker.state,
-      setScope,
+      post: (event) => this.#speaker.post(event),
+      readKernel: () => this.state,
+      setScope: (scope) => watches.setScope(scope),
       publish: (isInLayer2) => heartbeat.setInLayer2(isInLayer2),
     });
+    if (flags.announceEvery > 0) setInterval(() => this.#speaker.announceAgain(), flags.announceEvery * 1_000);
   }
 
-  /** This node's Lease, as the main loop last saw it. */
-  get ownLease(): SpeakerLease | undefined {
-    return this.speaker.state.peerLeases.peers.get(this.#context.node)?.lease;
+  get state(): SpeakerState {
+    return this.#speaker.state;
+  }
+
+  get links(): readonly Link[] {
+    return this.#speaker.links;
+  }
+
+  /** Sets the only listener that is called after each step of the main loop. */
+  onStep(listener: () => void): void {
+    this.#onStep = listener;
   }
 
   onWatchEvent(event: WatchEvent): void {
-    this.membership.onWatchEvent(event);
+    this.#membership.onWatchEvent(event);
   }
 
-  /** Takes any speaker's Lease; undefined if it was deleted. */
   onLease(node: string, lease: SpeakerLease | undefined): void {
-    this.speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node } });
+    this.#speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node } });
+    if (node === this.#context.node && lease !== undefined) this.#membership.onOwnLease(lease);
+  }
+
+  onScope(scope: WatchScope): void {
+    this.#membership.onScope(scope);
   }
 
   onHeartbeatEvent(event: HeartbeatEvent): void {
-    for (const input of heartbeatEventToInputs(event)) this.speaker.post(input);
+    for (const input of heartbeatEventToInputs(event)) this.#speaker.post(input);
   }
 
   onProxyReady(ready: boolean): void {
-    this.speaker.post({ type: "proxy", ready });
+    this.#speaker.post({ type: "proxy", ready });
   }
 
   poll(): void {
-    this.membership.poll();
+    this.#speaker.readKernel();
+    this.#membership.poll();
   }
 
-  takeOverProblem(): string | undefined {
-    return this.speaker.notReady();
+  notReady(): string | undefined {
+    return this.#speaker.notReady();
+  }
+
+  notAlive(): string | undefined {
+    return this.#speaker.notAlive();
+  }
+
+  leave(): Promise<void> {
+    return this.#speaker.leave();
   }
 
   stop(): Promise<void> {
     return this.#frames.close();
   }
 
-  /** Pings the default gateways until the process exits. Uplinks that `ownLease` lists as lost start as lost. */
-  startUplinkCheck(): void {
-    const { speaker } = this;
+  /**
+   * Starts the heartbeat once the previous process's Lease is known. That Lease may list lost uplinks, which the uplink
+   * check posts to the main loop. setImmediate lets the loop process the list first, so that the first Lease write does
+   * not report those uplinks as working.
+   */
+  #startHeartbeat(): void {
+    const { flags, node, clock, heartbeat, proxy } = this.#context;
+    const lease = this.state.peerLeases.peers.get(node)?.lease;
+    proxy.startWait();
+    if (wasProxyReady(lease, clock.wallMs())) proxy.assumeReady();
+    if (flags.uplinkCheck) this.#startUplinkCheck(lease?.nodeInfo.uplinkLost ?? []);
+    setImmediate(() => heartbeat.start());
+  }
+
+  /** Pings the default gateways until the process exits. */
+  #startUplinkCheck(initiallyLost: readonly string[]): void {
     startUplinkMonitor({
       log: this.#context.log,
-      initiallyLost: this.ownLease?.nodeInfo.uplinkLost ?? [],
-      interfaces: () => speaker.state.interfaces.map((iface) => iface.name),
-      targets: () => uplinkTargets(speaker.state.listening.interfaces, speaker.state.gateways),
-      onLost: (interfaces) => speaker.post({ type: "uplink", lost: interfaces }),
+      initiallyLost,
+      interfaces: () => this.state.interfaces.map((iface) => iface.name),
+      targets: () => uplinkTargets(this.state.listening.interfaces, this.state.gateways),
+      onLost: (interfaces) => this.#speaker.post({ type: "uplink", lost: interfaces }),
     });
   }
+}
+
+/**
+ * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it was renewed so recently
+ * that the node cannot have rebooted since.
+ */
+function wasProxyReady(lease: SpeakerLease | undefined, wallMs: number): boolean {
+  if (lease === undefined || !lease.nodeInfo.proxyReady) return false;
+  return Math.abs(wallMs - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
 }

@@ -2,7 +2,6 @@
 import { NFTABLES_FEATURES } from "../../../lib/model/nftables-report.ts";
 import { checkCrds, VIRTUAL_IP_CRD_FOR_NFTABLES } from "../../../lib/preflight/crds.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import type { ProxyMonitor } from "../../host/proxy-monitor.ts";
 import type { Protocol, ProtocolContext } from "../../protocol.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Layer2View } from "../rings.ts";
@@ -10,18 +9,16 @@ import { renderDelete } from "../rules.ts";
 import { NftablesKeeper } from "./keeper.ts";
 import { hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
 
-interface NftablesProtocol extends Protocol {
-  /** Call it after each step of the layer 2 main loop. */
-  onLayer2Step?(): void;
+/** What nftables observes of layer 2. */
+interface Layer2Source {
+  readonly state: Layer2View;
+  readonly links: readonly Link[];
+  onStep(listener: () => void): void;
 }
 
 /** If all features are turned off, the protocol only deletes leftover tables. */
-export function createNftablesProtocol(
-  context: ProtocolContext,
-  layer2: { readonly state: Layer2View; readonly links: readonly Link[] },
-  proxy: ProxyMonitor,
-): NftablesProtocol {
-  const { flags, api, log, heartbeat } = context;
+export function createNftablesProtocol(context: ProtocolContext, layer2: Layer2Source): Protocol {
+  const { flags, api, log, heartbeat, proxy } = context;
   const features = NFTABLES_FEATURES.filter((feature) => flags[feature]);
   if (features.length === 0) {
     return {
@@ -30,7 +27,7 @@ export function createNftablesProtocol(
       },
     };
   }
-  return new NftablesKeeper({
+  const keeper = new NftablesKeeper({
     ...context,
     features,
     podName: flags.podName,
@@ -40,6 +37,8 @@ export function createNftablesProtocol(
     readHost: () => ({ links: layer2.links, proxy: proxy.presence(), isTcpLoose: readTcpLoose() }),
     onReport: (report) => heartbeat.setNftablesReport(report),
   });
+  layer2.onStep(() => keeper.onLayer2Step());
+  return keeper;
 }
 
 /**

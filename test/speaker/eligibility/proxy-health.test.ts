@@ -8,7 +8,7 @@ import {
   startProxyWait,
   stepProxyHealth,
 } from "../../../speaker/eligibility/proxy-health.ts";
-import { startProxyMonitor } from "../../../speaker/host/proxy-monitor.ts";
+import { createProxyMonitor } from "../../../speaker/host/proxy-monitor.ts";
 
 type Round = readonly [atMs: number, ...answers: ProxyCheckResult[]];
 
@@ -117,7 +117,7 @@ describe("kube-proxy readiness", () => {
       },
     };
     let answer: ProxyCheckResult = 503;
-    const monitor = startProxyMonitor({
+    const monitor = createProxyMonitor({
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
@@ -128,6 +128,7 @@ describe("kube-proxy readiness", () => {
         return answer;
       },
     });
+    monitor.start();
     const settle = () => new Promise((resolve) => setImmediate(resolve));
     await settle();
     answer = 200;
@@ -149,7 +150,7 @@ describe("kube-proxy readiness", () => {
     let checked: string[] = [];
     let results: Readonly<Record<string, ProxyCheckResult>> = { "10.0.0.1": 200 };
     let runTimer = (): void => {};
-    startProxyMonitor({
+    createProxyMonitor({
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
@@ -165,7 +166,7 @@ describe("kube-proxy readiness", () => {
         checked.push(host);
         return results[host] ?? "refused";
       },
-    });
+    }).start();
     const runRound = async (next: typeof results): Promise<readonly string[]> => {
       [checked, results] = [[], next];
       runTimer();
