@@ -2,9 +2,9 @@
 import { styleText } from "node:util";
 import { Argument, Command, Option } from "commander";
 import { WEB_UI_PORT } from "../controller/view/view.ts";
+import { parseIntegerInRange } from "../lib/program/flags.ts";
+import { version } from "../lib/program/version.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
-import { parseIntegerInRange } from "../lib/runtime/flags.ts";
-import { version } from "../lib/runtime/version.ts";
 import { readCluster } from "./cluster/read.ts";
 import { addConnectionFlags, normaliseFlag } from "./commands/connection-flags.ts";
 import { addDiagnosisCommands } from "./commands/diagnose.ts";

@@ -1,6 +1,6 @@
 /** The controller's command-line flags. Each can also be set by an environment variable. */
 import { Command, Option } from "commander";
-import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/runtime/flags.ts";
+import { addCommonFlags, type CommonFlags, parseBoolean, parseIntegerInRange } from "../lib/program/flags.ts";
 
 export interface ControllerFlags extends CommonFlags {
   readonly nodeName: string;

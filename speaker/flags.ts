@@ -6,7 +6,7 @@ import {
   parseBoolean,
   parseIntegerInRange,
   parseNonEmpty,
-} from "../lib/runtime/flags.ts";
+} from "../lib/program/flags.ts";
 
 /**
  * The default port for the kubelet's liveness and readiness probes. The speaker uses the host network, so the port must

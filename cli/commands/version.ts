@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asText, fields, items } from "../../lib/model/decode.ts";
-import { version } from "../../lib/runtime/version.ts";
+import { version } from "../../lib/program/version.ts";
 import { listItems } from "../cluster/read.ts";
 import type { OpenSession } from "../connect/session.ts";
 import { type OutputOptions, printResult } from "../output/terminal.ts";

@@ -19,7 +19,7 @@ const programs: Readonly<Record<string, string>> = {
   /** The speaker's thread for BFD, which it finds in the same way. */
   "bfd-worker": "speaker/bgp/io/bfd/bfd-worker.ts",
   /** The command that the kubelet runs as the pods' exec startup probe. */
-  "startup-probe": "lib/runtime/startup-probe.ts",
+  "startup-probe": "lib/program/startup-probe.ts",
   /** The Helm chart's hook Job. */
   "chart-pools": "controller/chart-pools/main.ts",
 };

@@ -3,8 +3,8 @@
  * the results.
  */
 import { networkInterfaces } from "node:os";
+import { probeHealth } from "../../lib/program/health-probe.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
-import { probeHealth } from "../../lib/runtime/health-probe.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import {

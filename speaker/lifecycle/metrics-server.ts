@@ -5,9 +5,9 @@
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { buildEvent } from "../../lib/model/event.ts";
+import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/program/health.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { type HealthOptions, type HealthServer, startHealthServer } from "../../lib/runtime/health.ts";
 import { type Scheduler, systemScheduler } from "../../lib/runtime/scheduler.ts";
 import { writeEvent } from "../write-event.ts";
 

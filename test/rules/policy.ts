@@ -58,7 +58,7 @@ export const owners: Readonly<Record<string, Owner>> = {
   "node:dgram": sockets,
   "node:tls": apiConnections,
   "node:http": {
-    files: ["lib/runtime/**", ...apiConnections.files, "controller/web-ui/server.ts"],
+    files: ["lib/program/**", ...apiConnections.files, "controller/web-ui/server.ts"],
     reason: "the programs use HTTP only for the API server, health checks and the web UI",
   },
   "node:https": apiConnections,
@@ -101,7 +101,7 @@ export const shells: readonly string[] = [
   "cli/{cluster/dead-nodes,cluster/read-subject,completion/complete,doctor/reachability}.ts",
   "cli/output/{progress,terminal}.ts",
   "cli/write/{commands,rebalance,speaker-requests}.ts",
-  "lib/runtime/**",
+  "lib/{program,runtime}/**",
   "lib/kube/{client,informer,kubeconfig,lease-loop,log-level,open-watch,port-forward,reconcile-loop,transport}.ts",
   "speaker/lease/{heartbeat-loop,lease-owner}.ts",
   "speaker/{watches,node-watches,write-event}.ts",
@@ -157,7 +157,7 @@ export const programs: readonly string[] = [
   "speaker/main.ts",
   "speaker/layer2/worker/frame-worker.ts",
   "speaker/bgp/io/bfd/bfd-worker.ts",
-  "lib/runtime/startup-probe.ts",
+  "lib/program/startup-probe.ts",
   "cli/main.ts",
 ];
 

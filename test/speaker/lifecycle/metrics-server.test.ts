@@ -2,7 +2,7 @@
 import { createServer, type Server } from "node:net";
 import { expect, test } from "@jest/globals";
 import type { Json } from "../../../lib/model/decode.ts";
-import type { HealthServer } from "../../../lib/runtime/health.ts";
+import type { HealthServer } from "../../../lib/program/health.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { serveMetrics } from "../../../speaker/lifecycle/metrics-server.ts";
 

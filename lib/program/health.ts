@@ -1,8 +1,8 @@
 /** The HTTP server for /healthz and /readyz (Kubernetes probes) and /metrics (Prometheus). */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { BerthError } from "./errors.ts";
-import type { Logger } from "./log.ts";
-import { METRICS_CONTENT_TYPE, renderMetrics } from "./metrics.ts";
+import { BerthError } from "../runtime/errors.ts";
+import type { Logger } from "../runtime/log.ts";
+import { METRICS_CONTENT_TYPE, renderMetrics } from "../runtime/metrics.ts";
 
 export interface HealthOptions {
   /** 0 lets the kernel choose a port, which is returned in `HealthServer.port`. */

@@ -1,6 +1,6 @@
 /** Handles SIGTERM and SIGINT. */
-import { BerthError } from "./errors.ts";
-import type { Logger } from "./log.ts";
+import { BerthError } from "../runtime/errors.ts";
+import type { Logger } from "../runtime/log.ts";
 
 export type ShutdownSignal = "SIGTERM" | "SIGINT";
 

@@ -3,7 +3,7 @@
  * flag values.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { LOG_LEVELS, type LogLevel } from "./log.ts";
+import { LOG_LEVELS, type LogLevel } from "../runtime/log.ts";
 import { STARTUP_SOCKET_VARIABLE } from "./startup-socket.ts";
 import { version } from "./version.ts";
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from "@jest/globals";
-import { type HealthServer, startHealthServer } from "../../../lib/runtime/health.ts";
+import { type HealthServer, startHealthServer } from "../../../lib/program/health.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 
 const open: HealthServer[] = [];

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "@jest/globals";
+import { Startup, type StartupSteps, startProgram } from "../../../lib/program/startup.ts";
+import { serveStartupSocket, waitForStartup } from "../../../lib/program/startup-socket.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { Startup, type StartupSteps, startProgram } from "../../../lib/runtime/startup.ts";
-import { serveStartupSocket, waitForStartup } from "../../../lib/runtime/startup-socket.ts";
 import { FakeTime } from "../kube/fakes.ts";
 
 function program(overrides: Partial<StartupSteps>) {

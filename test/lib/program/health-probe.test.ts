@@ -1,6 +1,6 @@
 import { expect, test } from "@jest/globals";
-import { startHealthServer } from "../../../lib/runtime/health.ts";
-import { probeHealth } from "../../../lib/runtime/health-probe.ts";
+import { startHealthServer } from "../../../lib/program/health.ts";
+import { probeHealth } from "../../../lib/program/health-probe.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 
 test("returns a health endpoint's status, or refused when nothing listens", async () => {

@@ -3,9 +3,9 @@
  * still runs. The startup probe passes only after the last step, so a pod that cannot work never replaces one that
  * does.
  */
-import { BerthError } from "./errors.ts";
-import type { Logger } from "./log.ts";
-import { type Scheduler, systemScheduler } from "./scheduler.ts";
+import { BerthError } from "../runtime/errors.ts";
+import type { Logger } from "../runtime/log.ts";
+import { type Scheduler, systemScheduler } from "../runtime/scheduler.ts";
 import { serveStartupSocket } from "./startup-socket.ts";
 
 export interface StartupSteps {

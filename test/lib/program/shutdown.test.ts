@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { expect, test } from "@jest/globals";
+import { onShutdown } from "../../../lib/program/shutdown.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { onShutdown } from "../../../lib/runtime/shutdown.ts";
 
 class FakeProcess extends EventEmitter {
   readonly exits: number[] = [];
