@@ -43,12 +43,12 @@ function verdictsIn(
   segment.run(10_000);
   segment.loss = lossEachWay;
   const kinds: VerdictKind[] = [];
-  let lasts = false;
+  let isOngoing = false;
   for (let at = 0; at < hours * HOUR_S; at += 10) {
     segment.run(10_000);
     for (const { effect } of segment.reports) {
-      if (effect.type === "verdict" && !lasts) kinds.push(effect.verdict.kind);
-      lasts = effect.type === "verdict";
+      if (effect.type === "verdict" && !isOngoing) kinds.push(effect.verdict.kind);
+      isOngoing = effect.type === "verdict";
     }
     segment.reports.length = 0;
     segment.probes.length = 0;

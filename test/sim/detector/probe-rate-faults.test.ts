@@ -25,39 +25,30 @@ const DETECTION_MS = 350;
 const small: readonly Options[] = [
   { nodes: 3, addresses: 500 },
   { nodes: 30, addresses: 300 },
-  { nodes: 30, addresses: 500, onOne: true },
+  { nodes: 30, addresses: 500, hasOneHolder: true },
 ];
 const large: readonly Options[] = [
   // The largest number of nodes that share the same witnesses.
-  { nodes: 120, addresses: 500, onOne: true },
+  { nodes: 120, addresses: 500, hasOneHolder: true },
   { nodes: 300, addresses: 600 },
-  { nodes: 300, addresses: 500, onOne: true },
+  { nodes: 300, addresses: 500, hasOneHolder: true },
 ];
 
 describe("the probe rate stays bounded while every node detects a dead node without the API server", () => {
   test.each(IS_FULL ? [...small, ...large] : small)("%j", (options) => {
-    const segment = new Detectors(options, 1);
+    const segment = new Detectors(options);
+    segment.startInSteadyState();
     segment.run(1_500);
     segment.kill("n1");
     const from = segment.timeline.now;
     // Long enough for the other nodes to check again.
     segment.run(options.nodes > 120 ? 1_500 : 6_000);
-    const most = {
-      sent: segment.peakCount(["sent"], 1_000, from),
-      asked: segment.peakCount(["asked", "toAll"], 1_000, from),
-      sentTenth: segment.peakCount(["sent"], 100, from),
-      askedTenth: segment.peakCount(["asked", "toAll"], 100, from),
-      toAll: segment.peakCount(["toAll"], 1_000, from),
-    };
-    const limits = {
-      sent: MAX_PER_SECOND,
-      asked: MAX_PER_SECOND,
-      sentTenth: MAX_PER_100_MS,
-      askedTenth: MAX_PER_100_MS,
-      toAll: MAX_BROADCASTS,
-    };
-    const beyond = Object.entries(most).filter(([what, count]) => count > limits[what as keyof typeof most]);
-    expect({ most, beyond }).toEqual({ most, beyond: [] });
+    for (const direction of ["sent", "received"] as const) {
+      expect(segment.peakCount({ direction }, 1_000, from)).toBeLessThanOrEqual(MAX_PER_SECOND);
+      expect(segment.peakCount({ direction }, 100, from)).toBeLessThanOrEqual(MAX_PER_100_MS);
+    }
+    const broadcasts = segment.peakCount({ direction: "received", isBroadcast: true }, 1_000, from);
+    expect(broadcasts).toBeLessThanOrEqual(MAX_BROADCASTS);
     // Every node detects it about as soon as the first, with enough witnesses to take over.
     const first = new Map(
       [...segment.verdicts].reverse().map(({ by, atMs, verdict }) => [by, { atMs: atMs - from, verdict }]),
@@ -77,12 +68,13 @@ describe("20 % frame loss each way between thirty nodes, for a minute", () => {
 
   test("causes no verdict and at most 130 probes a second per node", () => {
     const nodes = 30;
-    const segment = new Detectors({ nodes, addresses: 300, loss: 0.2 }, 1);
+    const segment = new Detectors({ nodes, addresses: 300, loss: 0.2 });
+    segment.startInSteadyState();
     const seconds = IS_FULL ? 60 : 5;
     segment.run(seconds * 1_000);
     expect(segment.verdicts).toEqual([]);
-    expect(segment.count("sent", 0) / nodes / seconds).toBeLessThanOrEqual(MEAN_MAX);
-    expect(segment.peakCount(["sent"], 1_000, 0)).toBeLessThanOrEqual(MAX_PER_SECOND);
-    expect(segment.peakCount(["asked", "toAll"], 1_000, 0)).toBeLessThanOrEqual(MAX_PER_SECOND);
+    expect(segment.probeTimes({ direction: "sent" }).flat().length / nodes / seconds).toBeLessThanOrEqual(MEAN_MAX);
+    expect(segment.peakCount({ direction: "sent" }, 1_000)).toBeLessThanOrEqual(MAX_PER_SECOND);
+    expect(segment.peakCount({ direction: "received" }, 1_000)).toBeLessThanOrEqual(MAX_PER_SECOND);
   });
 });

@@ -4,98 +4,16 @@
  * startup.
  */
 import { describe, expect, test } from "@jest/globals";
-import { createDetector, stepDetector } from "../../../speaker/layer2/detector/detector.ts";
-import type { DetectorInput, DetectorProbe } from "../../../speaker/layer2/detector/types.ts";
 import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
-import { addressOf, linkLocalOf, macOf } from "../world/objects.ts";
-import { Timeline } from "../world/timeline.ts";
-import { buildSegmentPlan, type HeldBy, INTERFACE, spreadAddresses } from "./watch-plans.ts";
+import { type CountedProbe, Detectors } from "./detectors.ts";
 
-interface Counts {
-  /** The most probes for Service addresses in any second. Speakers reply to these. */
-  services: number;
-  /** The most probes for node addresses in any second. Kernels reply to these. */
-  nodes: number;
-}
-
-class Segment {
-  readonly timeline = new Timeline();
-  readonly #names: readonly string[];
-  readonly #ofMac: ReadonlyMap<string, string>;
-  readonly #heldBy: HeldBy;
-  /** Probe counts by category, node and second. */
-  readonly #counted = new Map<string, number>();
-
-  constructor(nodes: number, addresses: number) {
-    this.#names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
-    this.#ofMac = new Map(this.#names.map((name) => [macOf(name), name]));
-    this.#heldBy = spreadAddresses(this.#names, addresses);
-    for (const name of running(this.#names, this.#names[0] ?? "")) this.#run(name);
-  }
-
-  worst(direction: "sent" | "asked"): Counts {
-    const worst: Counts = { services: 0, nodes: 0 };
-    for (const [key, count] of this.#counted) {
-      const [which, about] = key.split(" ");
-      if (which !== direction) continue;
-      if (about === "services") worst.services = Math.max(worst.services, count);
-      else worst.nodes = Math.max(worst.nodes, count);
-    }
-    return worst;
-  }
-
-  /** The counts of the last full second. */
-  lastSecond(direction: "sent" | "asked"): Counts {
-    const last = String(Math.floor(this.timeline.now / 1_000) - 1);
-    const worst: Counts = { services: 0, nodes: 0 };
-    for (const [key, count] of this.#counted) {
-      const [which, about, , second] = key.split(" ");
-      if (which !== direction || second !== last) continue;
-      if (about === "services") worst.services = Math.max(worst.services, count);
-      else worst.nodes = Math.max(worst.nodes, count);
-    }
-    return worst;
-  }
-
-  #run(name: string): void {
-    let detector = createDetector();
-    let serial = 0;
-    const step = (input: DetectorInput): void => {
-      const { state, effects, wakeAt } = stepDetector(detector, input, this.timeline.now);
-      detector = state;
-      for (const effect of effects) {
-        if (effect.type === "verdict") throw new Error(`${name} judges ${effect.verdict.node}`);
-        if (effect.type === "send-probe") this.#ask(name, effect.probe, (mac) => step(replyTo(effect.probe, mac)));
-      }
-      const own = ++serial;
-      if (wakeAt === undefined) return;
-      this.timeline.afterQuiet(Math.max(0, wakeAt - this.timeline.now) + 0.001, () => {
-        if (own === serial) step({ type: "tick" });
-      });
-    };
-    // Stagger the starts.
-    this.timeline.afterQuiet((this.#names.indexOf(name) * 37) % 1_000, () =>
-      step({ type: "plan", plan: { segments: [buildSegmentPlan(name, this.#names, this.#heldBy)] } }),
-    );
-  }
-
-  #ask(from: string, { address, mac }: DetectorProbe, answer: (mac: string) => void): void {
-    const to = this.#ofMac.get(mac) ?? "";
-    const about = address === addressOf(to) || address === linkLocalOf(to) ? "nodes" : "services";
-    this.#count("sent", about, from);
-    this.#count("asked", about, to);
-    this.timeline.afterQuiet(0.4, () => answer(mac));
-  }
-
-  #count(direction: "sent" | "asked", about: string, node: string): void {
-    const key = `${direction} ${about} ${node} ${Math.floor(this.timeline.now / 1_000)}`;
-    this.#counted.set(key, (this.#counted.get(key) ?? 0) + 1);
-  }
-}
-
-function replyTo({ address }: DetectorProbe, mac: string): DetectorInput {
-  return { type: "heard", replies: [{ interface: INTERFACE, address, mac }], alarms: [] };
+/** For each second since the start, the most such probes at any node. */
+function countsPerSecond(segment: Detectors, filter: Partial<CountedProbe>): readonly number[] {
+  const byNode = segment.probeTimes(filter).map((times) => Map.groupBy(times, (atMs) => Math.floor(atMs / 1_000)));
+  return Array.from({ length: segment.timeline.now / 1_000 }, (_, second) =>
+    Math.max(...byNode.map((bySecond) => bySecond.get(second)?.length ?? 0)),
+  );
 }
 
 /**
@@ -126,18 +44,21 @@ describe("a node's probes per second are bounded, counting both families togethe
   test.each([[3, 500, 20], [30, 3_000, 12], ...(IS_FULL ? large : [])] as const)(
     "%i nodes, %i addresses",
     (nodes, addresses, seconds) => {
-      const segment = new Segment(nodes, addresses);
-      segment.timeline.runUntil(seconds * 1_000, () => {});
-      for (const direction of ["sent", "asked"] as const) {
-        const { services, nodes: own } = segment.worst(direction);
-        expect({ direction, services, own, within: services <= SERVICES_MAX && own <= NODES_MAX }).toMatchObject({
-          within: true,
-        });
+      const segment = new Detectors({ nodes, addresses });
+      for (const name of running(segment.names, "n1")) {
+        // Stagger the starts.
+        segment.timeline.afterQuiet((segment.names.indexOf(name) * 37) % 1_000, () => segment.start(name));
       }
-      // In the steady state a node probes only those three for Service addresses, and three nodes probe it.
-      expect(segment.lastSecond("sent").services).toBeLessThanOrEqual(STEADY_STATE_MAX);
-      expect(segment.lastSecond("asked").services).toBeLessThanOrEqual(STEADY_STATE_MAX);
-      expect(segment.lastSecond("asked").services).toBeGreaterThan(0);
+      segment.run(seconds * 1_000);
+      expect(segment.verdicts).toEqual([]);
+      for (const direction of ["sent", "received"] as const) {
+        const forServices = countsPerSecond(segment, { direction, target: "service" });
+        expect(Math.max(...forServices)).toBeLessThanOrEqual(SERVICES_MAX);
+        expect(Math.max(...countsPerSecond(segment, { direction, target: "node" }))).toBeLessThanOrEqual(NODES_MAX);
+        // In the steady state a node probes only those three for Service addresses, and three nodes probe it.
+        expect(forServices.at(-1)).toBeLessThanOrEqual(STEADY_STATE_MAX);
+        expect(forServices.at(-1)).toBeGreaterThan(0);
+      }
     },
   );
 });

@@ -79,14 +79,18 @@ export class Timeline implements Time {
 
   /** Like `after`, for frequent small events such as probes and replies, which skip the full invariant check. */
   afterQuiet(delayMs: number, run: () => void): void {
-    this.#push({ at: this.now + Math.max(0, delayMs), order: this.#order++, run, isQuiet: true });
+    this.atQuiet(this.now + delayMs, run);
+  }
+
+  atQuiet(atMs: number, run: () => void): void {
+    this.#push({ at: Math.max(this.now, atMs), order: this.#order++, run, isQuiet: true });
   }
 
   /**
    * Runs all events up to and including `until`, calling `checkQuiet` after quiet ones and `check` after the rest.
    * Returns the number of events.
    */
-  runUntil(until: number, check: () => void, checkQuiet: () => void = NOTHING): number {
+  runUntil(until: number, check: () => void = NOTHING, checkQuiet: () => void = NOTHING): number {
     let count = 0;
     for (let next = this.#heap[0]; next !== undefined && next.at <= until; next = this.#heap[0]) {
       this.#pop();

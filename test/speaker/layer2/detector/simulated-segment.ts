@@ -1,6 +1,5 @@
-/** A simulated L2 segment for the detector's tests, with configurable replies, loss and delay, and its own clock. */
+/** One failure detector among scripted hosts, with configurable replies, loss and delay. */
 import { type Random, seededRandom } from "../../../../lib/runtime/random.ts";
-import { createDetector, type DetectorState, stepDetector } from "../../../../speaker/layer2/detector/detector.ts";
 import type {
   Alarm,
   DetectorEffect,
@@ -10,6 +9,8 @@ import type {
   Verdict,
   WatchPlan,
 } from "../../../../speaker/layer2/detector/types.ts";
+import { DetectorNode } from "../../../sim/detector/detector-node.ts";
+import { Timeline } from "../../../sim/world/timeline.ts";
 
 export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt(0).toString(16)}`;
 
@@ -20,18 +21,10 @@ export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): Tar
 }
 
 export function planOf(...targets: readonly TargetPlan[]): WatchPlan {
-  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets: targets }] };
-}
-
-interface Arrival {
-  readonly at: number;
-  readonly address: string;
-  readonly mac: string;
+  return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets }] };
 }
 
 export class SimulatedSegment {
-  now = 1_000;
-  state: DetectorState = createDetector();
   readonly probes: { readonly at: number; readonly probe: DetectorProbe }[] = [];
   readonly reports: {
     readonly at: number;
@@ -45,20 +38,22 @@ export class SimulatedSegment {
   answer: (probe: DetectorProbe) => string | undefined;
   loss = 0;
   delayMs = 0.3;
-  #wakeAt: number | undefined;
-  #arrivals: Arrival[] = [];
+  readonly #timeline = new Timeline();
+  readonly #node = new DetectorNode(this.#timeline, (effect) => this.#execute(effect));
   readonly #random: Random;
 
   constructor(random: Random, answer: (probe: DetectorProbe) => string | undefined) {
     this.#random = random;
     this.answer = answer;
+    this.run(1_000);
+  }
+
+  get now(): number {
+    return this.#timeline.now;
   }
 
   input(input: DetectorInput): void {
-    const { state, effects, wakeAt } = stepDetector(this.state, input, this.now);
-    this.state = state;
-    this.#wakeAt = wakeAt;
-    for (const effect of effects) this.#execute(effect);
+    this.#node.input(input);
   }
 
   alarm(alarm: Omit<Alarm, "interface">): void {
@@ -67,32 +62,15 @@ export class SimulatedSegment {
 
   /** Advances time. Every tick runs `lateMs` later than requested. */
   run(forMs: number, lateMs = 0): void {
-    const until = this.now + forMs;
-    for (;;) {
-      const arrival = this.#arrivals[0];
-      const wake = this.#wakeAt === undefined ? Number.POSITIVE_INFINITY : Math.max(this.#wakeAt + lateMs, this.now);
-      const at = Math.min(arrival?.at ?? Number.POSITIVE_INFINITY, wake);
-      if (at > until) break;
-      this.now = at;
-      if (arrival !== undefined && arrival.at <= at) {
-        this.#arrivals.shift();
-        const { address, mac } = arrival;
-        this.input({ type: "heard", replies: [{ interface: "eth0", address, mac }], alarms: [] });
-      } else {
-        this.input({ type: "tick" });
-      }
-    }
-    this.now = until;
+    this.#node.lateMs = lateMs;
+    this.#timeline.runUntil(this.now + forMs);
   }
 
-  /** Stalls this node, then delivers the replies that arrived meanwhile. */
+  /** Stalls this node. The next `run` begins by reading the replies that arrived meanwhile. */
   stall(forMs: number): void {
-    this.now += forMs;
-    const waiting = this.#arrivals.filter(({ at }) => at <= this.now);
-    this.#arrivals = this.#arrivals.filter(({ at }) => at > this.now);
-    const answers = waiting.map(({ address, mac }) => ({ interface: "eth0", address, mac }));
-    this.input({ type: "heard", replies: answers, alarms: [] });
-    this.input({ type: "tick" });
+    this.#node.isStopped = true;
+    this.run(forMs);
+    this.#node.resume();
   }
 
   get verdicts(): readonly Verdict[] {
@@ -115,8 +93,8 @@ export class SimulatedSegment {
     this.probes.push({ at: this.now, probe: effect.probe });
     const mac = this.#random() < this.loss || this.#random() < this.loss ? undefined : this.answer(effect.probe);
     if (mac === undefined) return;
-    this.#arrivals.push({ at: this.now + this.delayMs, address: effect.probe.address, mac });
-    this.#arrivals.sort((left, right) => left.at - right.at);
+    const reply = { interface: "eth0", address: effect.probe.address, mac };
+    this.#node.receive({ atMs: this.now + this.delayMs, reply });
   }
 }
 

@@ -113,7 +113,7 @@ describe("a verdict from before a stall is not repeated until the target has bee
         segment.run(1_000);
         segment.reports.length = 0;
         if (isBack) silent.clear();
-        segment.now += 1_500;
+        segment.stall(1_500);
         if (kind === "a gap") segment.input({ type: "gap" });
         const from = segment.now;
         segment.run(200);
