@@ -33,7 +33,7 @@ export const SECOND_MAC = "02:00:00:00:01:11";
 export const macOf = (host: Host): string => `02:00:00:00:00:${HOST_NUMBERS[host]}`;
 export const apiAddressOf = (host: Host): string => plan.controlPlane.ipv4.replace(/\d+$/, `${HOST_NUMBERS[host]}`);
 /** Named so that `removeNamespaces` of the network tests removes them, and the lab's cleanup does not. */
-export const namespaceOf = (host: Host | "core"): string => `berth-wire-guest_${host}-${process.pid}`;
+export const namespaceOf = (host: Host | "core"): string => `berth-nettest-guest_${host}-${process.pid}`;
 
 function addressPair(segment: Segment, number: number): readonly [ipv4: string, ipv6: string] {
   const [ipv4, ipv6] = PREFIXES[segment];

@@ -182,7 +182,7 @@ export const entryPoints: readonly string[] = [
   "test/bench/scale/bgp-process.ts",
   "test/bench/burst/{inside,load,ideal}.ts",
   "test/bench/scale/api-{inside,speakers}.ts",
-  "test/speaker/network/{agent,station,flooder,ping-once,radio-once,uplink-agent,kernel-agent,bgp-agent}.ts",
+  "test/speaker/network/{agent,test-host,flooder,ping-once,open-sockets-once,uplink-agent,kernel-agent,bgp-agent}.ts",
   "test/speaker/nftables/http-agent.ts",
   "**/fixtures/**",
   "test/**/*.{test,e2e}.ts",

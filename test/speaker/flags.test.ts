@@ -8,14 +8,14 @@ afterEach(() => {
 
 function read(args: readonly string[], env: Readonly<Record<string, string>> = {}): unknown {
   Object.assign(process.env, env);
-  const said: string[] = [];
+  const output: string[] = [];
   const command = speakerCommand()
     .exitOverride()
-    .configureOutput({ writeErr: (text) => said.push(text), writeOut: (text) => said.push(text) });
+    .configureOutput({ writeErr: (text) => output.push(text), writeOut: (text) => output.push(text) });
   try {
     return readSpeakerFlags(["node", "speaker", ...args], command);
   } catch {
-    return said.join("");
+    return output.join("");
   }
 }
 

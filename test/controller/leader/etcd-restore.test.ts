@@ -14,7 +14,7 @@ import {
   type Replica,
 } from "./simulation.ts";
 
-interface Story {
+interface Scenario {
   readonly world: LeaderSimulation;
   readonly first: Replica;
   readonly second: Replica;
@@ -41,7 +41,7 @@ function renew(world: LeaderSimulation): void {
 }
 
 /** Runs until `first` leads and `second` has just read its last renewal. */
-function settled(seed: number): Story {
+function settled(seed: number): Scenario {
   const world = new LeaderSimulation(seed);
   const first = world.boot("a/1");
   world.run(1_000);
@@ -64,7 +64,7 @@ test("the leader detects the restore at its next renewal and the follower at its
   renew(world);
   expect(versionIn(world)).toBe(renewed);
   world.run(60_000);
-  expect([first.news, second.news, world.leadersMax]).toEqual([["leading", "rollback"], ["rollback"], 1]);
+  expect([first.events, second.events, world.leadersMax]).toEqual([["leading", "rollback"], ["rollback"], 1]);
 });
 
 test("the follower detects the restore when a deleted Lease reappears unchanged", () => {
@@ -75,7 +75,7 @@ test("the follower detects the restore when a deleted Lease reappears unchanged"
   runUntil(world, () => second.state.lease === undefined);
   world.server.restore();
   runUntil(world, () => second.state.lease !== undefined);
-  expect(second.news).toEqual(["rollback"]);
+  expect(second.events).toEqual(["rollback"]);
   world.run(7_900);
   expect(world.leaders()).toEqual([]);
   world.run(2_500);
@@ -83,7 +83,7 @@ test("the follower detects the restore when a deleted Lease reappears unchanged"
 });
 
 /** The API server is down for three seconds and is restored. `first` then renews once while `second` is frozen. */
-function renewedAgain({ world, first, second, renewed }: Story): void {
+function renewedAgain({ world, first, second, renewed }: Scenario): void {
   second.frozen = true;
   first.network = PARTITIONED_NETWORK;
   world.server.restore();
@@ -100,10 +100,10 @@ test.each([
   ["a follower that reads the Lease again sees the renewal and restarts its 8 s", 0],
   ["a follower frozen until its 8 s are over cannot take the Lease, although the resource version is the same", 8_000],
 ])("%s", (_, thawsMs) => {
-  const story = settled(6);
-  const { world, first, second } = story;
+  const scenario = settled(6);
+  const { world, first, second } = scenario;
   const seenMs = world.now;
-  renewedAgain(story);
+  renewedAgain(scenario);
   world.run(Math.max(0, seenMs + thawsMs - world.now));
   second.frozen = false;
   world.run(seenMs + 8_300 - world.now);
@@ -122,10 +122,10 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
     world.run(1_000);
     world.server.snapshot();
     for (let round = 0; round < 60; round++) {
-      const dice = random();
-      world.disturb(dice);
-      if (dice > 0.8 && dice < 0.9) world.server.snapshot();
-      else if (dice > 0.95) world.restoreEtcd();
+      const draw = random();
+      world.disturb(draw);
+      if (draw > 0.8 && draw < 0.9) world.server.snapshot();
+      else if (draw > 0.95) world.restoreEtcd();
       world.run(random() * 8_000);
       expect(world.leadersMax).toBeLessThanOrEqual(1);
     }

@@ -25,13 +25,13 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 
 describe("leader election loop", () => {
   function setUp(more: Pick<LeaderOptions, "annotations"> = {}) {
-    const news: LeaderEvent["type"][] = [];
+    const events: LeaderEvent["type"][] = [];
     const leader = new Leader({
       api,
       namespace: "berth-system",
       name: "berth-controller",
       identity: "pod/1",
-      onEvent: (one) => news.push(one.type),
+      onEvent: (one) => events.push(one.type),
       clock: time,
       random: seededRandom(1),
       log: silentLogger,
@@ -39,7 +39,7 @@ describe("leader election loop", () => {
       ...more,
     });
     leader.start();
-    return { leader, news };
+    return { leader, events };
   }
 
   test("publishes the given annotations with each renewal, and none when there are none", async () => {
@@ -59,7 +59,7 @@ describe("leader election loop", () => {
   });
 
   test("creates the Lease, leads, renews, and releases on stop", async () => {
-    const { leader, news } = setUp();
+    const { leader, events } = setUp();
     await api.last.refuse(notFound());
     expect(api.last).toMatchObject({
       verb: "create",
@@ -67,7 +67,7 @@ describe("leader election loop", () => {
       body: { metadata: { name: "berth-controller" }, spec: { holderIdentity: "pod/1", leaseDurationSeconds: 8 } },
     });
     await api.last.answer(lease("berth-controller", "5", "pod/1"));
-    expect([leader.isLeading(), leader.holder, news]).toEqual([
+    expect([leader.isLeading(), leader.holder, events]).toEqual([
       true,
       "pod/1",
       ["api-responded", "api-responded", "leading"],
@@ -80,26 +80,26 @@ describe("leader election loop", () => {
     expect(api.last.body).toContainEqual({ op: "remove", path: "/spec/holderIdentity" });
     await api.last.answer(lease("berth-controller", "7", ""));
     await stopped;
-    expect([news.at(-1), time.pending]).toEqual(["ended", 0]);
+    expect([events.at(-1), time.pending]).toEqual(["ended", 0]);
   });
 
   test("isLeading turns false at the deadline even if no timer has run", async () => {
-    const { leader, news } = setUp();
+    const { leader, events } = setUp();
     await api.last.refuse(notFound());
     await api.last.answer(lease("berth-controller", "5", "pod/1"));
     const frozen = time.monotonicMs() + 60_000;
     expect(leader.isLeading()).toBe(true);
     time.monotonicMs = () => frozen;
-    expect([leader.isLeading(), news.includes("not-leading")]).toEqual([false, false]);
+    expect([leader.isLeading(), events.includes("not-leading")]).toEqual([false, false]);
   });
 
   test("sends preconditions with a takeover, and closes the connections when there is no response", async () => {
-    const { news } = setUp();
+    const { events } = setUp();
     await api.last.answer(lease("berth-controller", "5", ""));
     expect(api.last.body).toContainEqual({ op: "test", path: "/metadata/resourceVersion", value: "5" });
     expect(api.last.body).toContainEqual({ op: "add", path: "/spec/leaseTransitions", value: 5 });
     await api.last.refuse(new KubeError("api-unreachable", "gone"));
-    expect([api.closings, news.at(-1)]).toEqual([1, "api-unresponsive"]);
+    expect([api.closings, events.at(-1)]).toEqual([1, "api-unresponsive"]);
   });
 
   test("ends immediately when stopped before it starts", async () => {

@@ -257,7 +257,7 @@ describe("two controllers", () => {
     world.run(10_000);
     world.input(second, { type: "stop" });
     world.run(2_500);
-    expect([world.leaders(), second.news.at(-1), world.leadersMax]).toEqual([[third], "ended", 1]);
+    expect([world.leaders(), second.events.at(-1), world.leadersMax]).toEqual([[third], "ended", 1]);
   });
 
   test("a partitioned leader stops before the other controller starts", () => {
@@ -273,7 +273,7 @@ describe("two controllers", () => {
     expect(world.leaders()).toEqual([second]);
     first.network = HEALTHY_NETWORK;
     world.run(60_000);
-    expect([world.leaders(), world.leadersMax, first.news.at(-1)]).toEqual([[second], 1, "api-unresponsive"]);
+    expect([world.leaders(), world.leadersMax, first.events.at(-1)]).toEqual([[second], 1, "api-unresponsive"]);
   });
 
   test("survives deletion of the Lease and a restore of etcd", () => {
@@ -291,7 +291,7 @@ describe("two controllers", () => {
     expect([world.leaders(), world.leadersMax]).toEqual([[second], 1]);
     world.server.restore();
     world.run(20_000);
-    expect([world.leaders(), world.leadersMax, second.news.includes("rollback")]).toEqual([[second], 1, true]);
+    expect([world.leaders(), world.leadersMax, second.events.includes("rollback")]).toEqual([[second], 1, true]);
   });
 
   test.each(Array.from({ length: 150 }, (_, seed) => seed))(
@@ -304,9 +304,9 @@ describe("two controllers", () => {
       world.boot("b/1", { rate: 0.999 });
       world.run(100);
       for (let round = 0; round < 60; round++) {
-        const dice = random();
-        world.disturb(dice);
-        if (dice > 0.97) world.server.patch(LEADER_LEASE_PATH, "merge", {});
+        const draw = random();
+        world.disturb(draw);
+        if (draw > 0.97) world.server.patch(LEADER_LEASE_PATH, "merge", {});
         world.run(random() * 8_000);
         expect(world.leadersMax).toBeLessThanOrEqual(1);
       }

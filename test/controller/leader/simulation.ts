@@ -35,7 +35,7 @@ export interface Replica {
   frozen: boolean;
   alive: boolean;
   wakeAt: number | undefined;
-  readonly news: string[];
+  readonly events: string[];
 }
 
 interface Event {
@@ -69,7 +69,7 @@ export class LeaderSimulation {
       frozen: false,
       alive: true,
       wakeAt: undefined,
-      news: [],
+      events: [],
     };
     this.replicas.push(replica);
     this.input(replica, { type: "start" });
@@ -89,16 +89,16 @@ export class LeaderSimulation {
   }
 
   /**
-   * Disturbs a random replica. `dice` selects the fault: below 0.65 its network changes, below 0.75 it freezes,
+   * Disturbs a random replica. `draw` selects the fault: below 0.65 its network changes, below 0.75 it freezes,
    * otherwise it resumes.
    */
-  disturb(dice: number): void {
+  disturb(draw: number): void {
     const replica = this.replicas[Math.floor(this.random() * this.replicas.length)];
     if (replica === undefined) throw new Error("no replica");
-    if (dice < 0.25) replica.network = { delayMaxMs: this.random() * 3_000, loss: this.random() * 0.6 };
-    else if (dice < 0.35) replica.network = PARTITIONED_NETWORK;
-    else if (dice < 0.65) replica.network = HEALTHY_NETWORK;
-    else replica.frozen = dice < 0.75;
+    if (draw < 0.25) replica.network = { delayMaxMs: this.random() * 3_000, loss: this.random() * 0.6 };
+    else if (draw < 0.35) replica.network = PARTITIONED_NETWORK;
+    else if (draw < 0.65) replica.network = HEALTHY_NETWORK;
+    else replica.frozen = draw < 0.75;
   }
 
   heal(): void {
@@ -164,7 +164,7 @@ export class LeaderSimulation {
   #execute(replica: Replica, effect: LeaderEffect): void {
     if (effect.type !== "request") {
       if (effect.type !== "api-responded")
-        replica.news.push("reason" in effect ? `${effect.type} ${effect.reason}` : effect.type);
+        replica.events.push("reason" in effect ? `${effect.type} ${effect.reason}` : effect.type);
       return;
     }
     const { request } = effect;

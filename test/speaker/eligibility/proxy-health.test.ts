@@ -10,7 +10,7 @@ import {
 } from "../../../speaker/eligibility/proxy-health.ts";
 import { createProxyMonitor } from "../../../speaker/host/proxy-monitor.ts";
 
-type Round = readonly [atMs: number, ...answers: ProxyCheckResult[]];
+type Round = readonly [atMs: number, ...results: ProxyCheckResult[]];
 
 describe("kube-proxy readiness", () => {
   test.each<[string, readonly Round[], boolean]>([
@@ -74,7 +74,7 @@ describe("kube-proxy readiness", () => {
     ],
   ])("%s", (_name, rounds, ready) => {
     const start = startProxyWait(initialProxyHealth(), 0);
-    expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
+    expect(rounds.reduce((state, [at, ...results]) => stepProxyHealth(state, results, at), start).ready).toBe(ready);
   });
 
   test.each<[string, readonly Round[], boolean]>([
@@ -91,7 +91,7 @@ describe("kube-proxy readiness", () => {
     ],
   ])("the previous speaker was ready a moment ago: %s", (_name, rounds, ready) => {
     const start = assumeProxyReady(startProxyWait(initialProxyHealth(), 0));
-    expect(rounds.reduce((state, [at, ...answers]) => stepProxyHealth(state, answers, at), start).ready).toBe(ready);
+    expect(rounds.reduce((state, [at, ...results]) => stepProxyHealth(state, results, at), start).ready).toBe(ready);
   });
 
   test("is assumed absent only a minute after the speaker has reached the API server", () => {
@@ -104,8 +104,8 @@ describe("kube-proxy readiness", () => {
 
   test("checks at once and then every 5 s, and reports the first result and changes", async () => {
     const delays: number[] = [];
-    const told: boolean[] = [];
-    const asked: string[] = [];
+    const reported: boolean[] = [];
+    const checked: string[] = [];
     let again = (): void => {};
     const scheduler: Scheduler = {
       after: (delayMs, run) => {
@@ -116,32 +116,32 @@ describe("kube-proxy readiness", () => {
         };
       },
     };
-    let answer: ProxyCheckResult = 503;
+    let result: ProxyCheckResult = 503;
     const monitor = createProxyMonitor({
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
-      onReady: (ready) => told.push(ready),
+      onReady: (ready) => reported.push(ready),
       scheduler,
       checkHealth: async (host) => {
-        asked.push(host);
-        return answer;
+        checked.push(host);
+        return result;
       },
     });
     monitor.start();
     const settle = () => new Promise((resolve) => setImmediate(resolve));
     await settle();
-    answer = 200;
+    result = 200;
     again();
     await settle();
     again();
     await settle();
-    expect(told).toEqual([false, true]);
+    expect(reported).toEqual([false, true]);
     expect(delays).toEqual([5_000, 5_000, 5_000]);
-    expect(asked.slice(0, 3)).toEqual(["127.0.0.1", "::1", "10.0.0.1"]);
+    expect(checked.slice(0, 3)).toEqual(["127.0.0.1", "::1", "10.0.0.1"]);
     monitor.stop();
     again();
-    expect(asked).toHaveLength(7);
+    expect(checked).toHaveLength(7);
   });
 
   test("checks only the address that was healthy, and the others in the same round if it fails", async () => {

@@ -19,12 +19,12 @@ function evaluateOutcomes(
   before?: Uplink,
 ): readonly [string, Uplink | undefined] {
   let state = before;
-  let said = "";
+  let states = "";
   for (const outcome of outcomes) {
     state = stepUplink(state, gateway, outcome === "+");
-    said += state.isLost ? "!" : ".";
+    states += state.isLost ? "!" : ".";
   }
-  return [said, state];
+  return [states, state];
 }
 
 describe("uplink state", () => {
@@ -34,8 +34,8 @@ describe("uplink state", () => {
     ["is not lost after three misses", "+---+---+", "........."],
     ["recovers after four consecutive replies", "+-----++++", "....!!!!!."],
     ["does not recover after three replies", "+----+++-+++", "....!!!!!!!!"],
-  ])("%s", (_, outcomes, said) => {
-    expect(evaluateOutcomes(outcomes)[0]).toBe(said);
+  ])("%s", (_, outcomes, states) => {
+    expect(evaluateOutcomes(outcomes)[0]).toBe(states);
   });
 
   test("is reset when the gateway changes", () => {
@@ -63,9 +63,9 @@ describe("the monitor", () => {
     former: readonly string[] = [],
     interfaces: () => readonly string[] = () => ["eth0", "eth1"],
   ) {
-    const told: (readonly string[])[] = [];
-    const asked: string[] = [];
-    const answers = new Map<string, Result<Pong, PingFailure>>();
+    const reported: (readonly string[])[] = [];
+    const pinged: string[] = [];
+    const pingResults = new Map<string, Result<Pong, PingFailure>>();
     let next = (): void => {};
     const scheduler: Scheduler = {
       after: (_delay, run) => {
@@ -75,11 +75,11 @@ describe("the monitor", () => {
         };
       },
     };
-    const ask = async (target: Ip, _timeoutMs: number, name: string) => {
-      asked.push(`${formatIp(target)}%${name}`);
-      return answers.get(name) ?? ok({ roundTripMs: 1 });
+    const sendPing = async (target: Ip, _timeoutMs: number, name: string) => {
+      pinged.push(`${formatIp(target)}%${name}`);
+      return pingResults.get(name) ?? ok({ roundTripMs: 1 });
     };
-    const onLost = (lost: readonly string[]) => void told.push(lost);
+    const onLost = (lost: readonly string[]) => void reported.push(lost);
     const stop = startUplinkMonitor({
       log: silentLogger,
       targets,
@@ -87,7 +87,7 @@ describe("the monitor", () => {
       initiallyLost: former,
       onLost,
       scheduler,
-      sendPing: ask,
+      sendPing,
     });
     const settle = () => new Promise((resolve) => setImmediate(resolve));
     const round = async (count = 1) => {
@@ -97,7 +97,7 @@ describe("the monitor", () => {
       }
       await settle();
     };
-    return { told, asked, answers, stop, round };
+    return { reported, pinged, pingResults, stop, round };
   }
 
   const BOTH = [
@@ -106,64 +106,64 @@ describe("the monitor", () => {
   ];
 
   test("reports only changes, and pings each gateway through its own interface", async () => {
-    const { told, asked, answers, stop, round } = monitor(() => BOTH);
+    const { reported, pinged, pingResults, stop, round } = monitor(() => BOTH);
     await round(2);
-    expect(asked.slice(0, 2)).toEqual(["10.0.0.254%eth0", "fe80::2%eth1"]);
-    expect(told).toEqual([]);
-    answers.set("eth1", fail("timeout"));
+    expect(pinged.slice(0, 2)).toEqual(["10.0.0.254%eth0", "fe80::2%eth1"]);
+    expect(reported).toEqual([]);
+    pingResults.set("eth1", fail("timeout"));
     await round(10);
-    expect(told).toEqual([["eth1"]]);
-    answers.set("eth0", fail("send-failed"));
+    expect(reported).toEqual([["eth1"]]);
+    pingResults.set("eth0", fail("send-failed"));
     await round(10);
-    expect(told).toEqual([["eth1"], ["eth0", "eth1"]]);
-    answers.clear();
+    expect(reported).toEqual([["eth1"], ["eth0", "eth1"]]);
+    pingResults.clear();
     await round(10);
-    expect(told.at(-1)).toEqual([]);
+    expect(reported.at(-1)).toEqual([]);
     stop();
-    const count = asked.length;
+    const count = pinged.length;
     await round(3);
-    expect(asked).toHaveLength(count);
+    expect(pinged).toHaveLength(count);
   });
 
   test("keeps an uplink lost while its gateway has no route, until the interface is removed", async () => {
     let targets: readonly UplinkTarget[] = BOTH;
     let interfaces = ["eth0", "eth1"];
-    const { told, answers, round } = monitor(
+    const { reported, pingResults, round } = monitor(
       () => targets,
       [],
       () => interfaces,
     );
     await round(1);
-    answers.set("eth1", fail("timeout"));
+    pingResults.set("eth1", fail("timeout"));
     await round(5);
     targets = BOTH.slice(0, 1);
     await round(10);
     targets = BOTH;
     await round(10);
-    expect(told).toEqual([["eth1"]]);
+    expect(reported).toEqual([["eth1"]]);
     targets = BOTH.slice(0, 1);
     interfaces = ["eth0"];
     await round(1);
-    expect(told).toEqual([["eth1"], []]);
+    expect(reported).toEqual([["eth1"], []]);
   });
 
   test("inherits a lost uplink from the previous process until the gateway replies", async () => {
-    const { told, answers, round } = monitor(() => BOTH, ["eth1"]);
-    expect(told).toEqual([["eth1"]]);
-    answers.set("eth1", fail("timeout"));
+    const { reported, pingResults, round } = monitor(() => BOTH, ["eth1"]);
+    expect(reported).toEqual([["eth1"]]);
+    pingResults.set("eth1", fail("timeout"));
     await round(10);
-    answers.clear();
+    pingResults.clear();
     await round(3);
-    expect(told).toEqual([["eth1"]]);
+    expect(reported).toEqual([["eth1"]]);
     await round(2);
-    expect(told).toEqual([["eth1"], []]);
+    expect(reported).toEqual([["eth1"], []]);
   });
 
   test("marks no uplink as lost without permission to ping", async () => {
-    const { told, answers, round } = monitor(() => BOTH);
+    const { reported, pingResults, round } = monitor(() => BOTH);
     await round(1);
-    answers.set("eth0", fail("not-permitted"));
+    pingResults.set("eth0", fail("not-permitted"));
     await round(10);
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
   });
 });

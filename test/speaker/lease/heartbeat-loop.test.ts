@@ -25,13 +25,13 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 
 describe("the heartbeat's shell", () => {
   function setUp() {
-    const news: HeartbeatEvent["type"][] = [];
+    const events: HeartbeatEvent["type"][] = [];
     const heartbeat = new Heartbeat({
       api,
       namespace: "berth-system",
       node: "n1",
       instance: "pod/1",
-      onEvent: (one) => news.push(one.type),
+      onEvent: (one) => events.push(one.type),
       clock: time,
       random: seededRandom(1),
       log: silentLogger,
@@ -47,11 +47,11 @@ describe("the heartbeat's shell", () => {
       announcesDespiteExcludeLabel: true,
     });
     heartbeat.start();
-    return { heartbeat, news };
+    return { heartbeat, events };
   }
 
   test("reads, creates and renews the Lease, each with its timeout", async () => {
-    const { heartbeat, news } = setUp();
+    const { heartbeat, events } = setUp();
     expect(api.last).toMatchObject({ verb: "get", path: `${LEASES}/berth-speaker-n1`, options: { timeoutMs: 2_000 } });
     await api.last.refuse(notFound());
     expect(api.last).toMatchObject({ verb: "get", path: "/api/v1/nodes/n1", options: { timeoutMs: 500 } });
@@ -70,7 +70,7 @@ describe("the heartbeat's shell", () => {
     });
     await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
     expect([heartbeat.role, heartbeat.apiStatus, heartbeat.lease?.instance]).toEqual(["acting", "reachable", "pod/1"]);
-    expect(news).toEqual(["api-responded", "api-responded", "renewed", "acting"]);
+    expect(events).toEqual(["api-responded", "api-responded", "renewed", "acting"]);
     await time.advance(4_000);
     expect(api.last).toMatchObject({ verb: "patch", type: "json", path: `${LEASES}/berth-speaker-n1` });
     expect((api.last.body as Json[])[0]).toEqual({ op: "test", path: "/spec/holderIdentity", value: "pod/1" });
@@ -84,12 +84,12 @@ describe("the heartbeat's shell", () => {
   });
 
   test("closes all connections before reporting a missing response, but not a rejection", async () => {
-    const { news } = setUp();
+    const { events } = setUp();
     await api.last.refuse(new KubeError("api-timeout", "slow"));
-    expect([api.closings, news]).toEqual([1, ["api-unresponsive"]]);
+    expect([api.closings, events]).toEqual([1, ["api-unresponsive"]]);
     await time.advance(1_300);
     await api.last.refuse(new KubeError("api-refused", "no", { status: 403 }));
-    expect([api.closings, news]).toEqual([1, ["api-unresponsive", "api-responded"]]);
+    expect([api.closings, events]).toEqual([1, ["api-unresponsive", "api-responded"]]);
   });
 
   test("closes the connections only once while the server stays slow", async () => {
@@ -106,7 +106,7 @@ describe("the heartbeat's shell", () => {
   });
 
   test("passes watch events, shutdown and release to the state machine", async () => {
-    const { heartbeat, news } = setUp();
+    const { heartbeat, events } = setUp();
     await api.last.refuse(notFound());
     await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
     await api.last.answer(lease("berth-speaker-n1", "6", "pod/1"));
@@ -126,12 +126,12 @@ describe("the heartbeat's shell", () => {
     await api.last.answer(lease("berth-speaker-n1", "10", "pod/1"));
     expect(api.last.body).toContainEqual({ op: "remove", path: "/spec/holderIdentity" });
     await api.last.answer(lease("berth-speaker-n1", "11", ""));
-    expect([news.at(-1), heartbeat.role, time.pending]).toEqual(["ended", "ended", 0]);
+    expect([events.at(-1), heartbeat.role, time.pending]).toEqual(["ended", "ended", 0]);
   });
 
   test("treats a response that is not a Lease as a rejection", async () => {
-    const { heartbeat, news } = setUp();
+    const { heartbeat, events } = setUp();
     await api.last.answer({ kind: "Status" });
-    expect([heartbeat.role, news]).toEqual(["waiting", ["api-responded"]]);
+    expect([heartbeat.role, events]).toEqual(["waiting", ["api-responded"]]);
   });
 });

@@ -19,11 +19,11 @@ test.each(Array.from({ length: IS_FULL ? 100 : 10 }, (_, seed) => seed))(
     for (let round = 0; round < 40; round++) {
       const one = world.processes[Math.floor(random() * world.processes.length)];
       if (one === undefined) throw new Error("no process");
-      const dice = random();
-      if (dice < 0.15 && pods < 12) boot();
-      else if (dice < 0.3) one.alive = !one.alive;
-      else if (dice < 0.4 && one.alive) world.input(one, { type: "shutdown" });
-      else if (dice < 0.5 && one.alive) world.show(one, true);
+      const draw = random();
+      if (draw < 0.15 && pods < 12) boot();
+      else if (draw < 0.3) one.alive = !one.alive;
+      else if (draw < 0.4 && one.alive) world.input(one, { type: "shutdown" });
+      else if (draw < 0.5 && one.alive) world.show(one, true);
       else one.link = links[Math.floor(random() * links.length)] ?? "up";
       world.run(random() * 6_000);
     }

@@ -8,7 +8,7 @@ describe("Lease renewal", () => {
     const { world, old } = withActiveProcess();
     old.link = "down";
     world.run(60_000);
-    const lost = old.updates.filter((news) => news === "api-unresponsive").length;
+    const lost = old.updates.filter((update) => update === "api-unresponsive").length;
     expect(role(old)).toBe("acting");
     expect(lost).toBeGreaterThan(60 / 3.3);
     expect(old.state.apiStatus).toBe("lost");
@@ -115,14 +115,14 @@ describe("node info and annotations", () => {
   test("writes first connectivity at once, and later changes with the next renewal", () => {
     const { world, old } = withActiveProcess();
     world.run(1_000);
-    const hears = (eth0: boolean): SpeakerNodeInfo => ({ ...nodeInfo(), connectivity: { eth0 } });
-    world.input(old, { type: "node-info", nodeInfo: hears(true) });
+    const withConnectivity = (eth0: boolean): SpeakerNodeInfo => ({ ...nodeInfo(), connectivity: { eth0 } });
+    world.input(old, { type: "node-info", nodeInfo: withConnectivity(true) });
     world.run(20);
     expect(world.lease().nodeInfo.connectivity).toEqual({ eth0: true });
     world.run(1_000);
     for (let flap = 0; flap < 10; flap++) {
       const before = old.sent.length;
-      world.input(old, { type: "node-info", nodeInfo: hears(flap % 2 === 1) });
+      world.input(old, { type: "node-info", nodeInfo: withConnectivity(flap % 2 === 1) });
       world.run(20);
       expect(old.sent.length).toBe(before);
       world.run(4_000);

@@ -139,9 +139,9 @@ export class HeartbeatSimulation {
 
   #perform(process: Process, request: number, call: LeaseCall): HeartbeatInput {
     const context = { namespace: "berth-system", node: "n1", instance: process.state.instance, wallMs: this.now };
-    const asked = buildLeaseRequest(call, context);
+    const leaseRequest = buildLeaseRequest(call, context);
     try {
-      const raw = this.server.call({ ...asked, patch: "json" });
+      const raw = this.server.call({ ...leaseRequest, patch: "json" });
       return { type: "answered", request, lease: parseSpeakerLease(raw) };
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown;

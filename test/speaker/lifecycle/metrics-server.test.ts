@@ -15,7 +15,7 @@ async function otherProgram(): Promise<{ readonly server: Server; readonly port:
 
 test("keeps running, emits a pod event every fifty minutes, and serves metrics once the port is free", async () => {
   const { server, port } = await otherProgram();
-  const said: { readonly path: string; readonly event: Json }[] = [];
+  const created: { readonly path: string; readonly event: Json }[] = [];
   const served = Promise.withResolvers<HealthServer>();
   let waits = Promise.withResolvers<() => void>();
   let now = 0;
@@ -25,7 +25,7 @@ test("keeps running, emits a pod event every fifty minutes, and serves metrics o
     readinessProblem: () => undefined,
     livenessProblem: () => undefined,
     log: silentLogger,
-    api: { create: async (path: string, event: Json) => void said.push({ path, event }) as never },
+    api: { create: async (path: string, event: Json) => void created.push({ path, event }) as never },
     clock: { monotonicMs: () => now, wallMs: () => now },
     pod: { namespace: "berth-system", name: "berth-speaker-x", uid: "u" },
     scheduler: {
@@ -39,12 +39,12 @@ test("keeps running, emits a pod event every fifty minutes, and serves metrics o
   });
   for (let minute = 1; minute <= 51; minute++) {
     const retry = await waits.promise;
-    expect(said).toHaveLength(minute <= 50 ? 1 : 2);
+    expect(created).toHaveLength(minute <= 50 ? 1 : 2);
     waits = Promise.withResolvers();
     if (minute === 51) await new Promise((resolve) => server.close(resolve));
     retry();
   }
-  expect(said[0]).toMatchObject({
+  expect(created[0]).toMatchObject({
     path: "/apis/events.k8s.io/v1/namespaces/berth-system/events",
     event: {
       reason: "MetricsPortTaken",

@@ -25,7 +25,7 @@ port.onMessage((message) => {
   if (message.type === "counters") drops.update(message, performance.now());
 });
 const TICK_MS = 20;
-let [ticks, lateMs, tickedAt, askedAt] = [0, 0, performance.now(), performance.now()];
+let [ticks, lateMs, tickedAt, reportedAt] = [0, 0, performance.now(), performance.now()];
 setInterval(() => {
   const now = performance.now();
   [ticks, lateMs, tickedAt] = [ticks + 1, Math.max(lateMs, now - tickedAt - TICK_MS), now];
@@ -36,8 +36,8 @@ lines.on("line", (line) => {
   const message = JSON.parse(line) as ToWorker | { readonly block: number } | { readonly ticks: true };
   if ("ticks" in message) {
     const now = performance.now();
-    print({ type: "ticks", share: (ticks * TICK_MS) / (now - askedAt), lateMs });
-    [ticks, lateMs, askedAt] = [0, 0, now];
+    print({ type: "ticks", share: (ticks * TICK_MS) / (now - reportedAt), lateMs });
+    [ticks, lateMs, reportedAt] = [0, 0, now];
     return;
   }
   if ("block" in message) {

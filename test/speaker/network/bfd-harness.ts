@@ -30,8 +30,8 @@ let networks = 0;
 
 /** The node is host 1 and the router is host 9 in 192.0.2.0/24, 2001:db8::/64 and fe80::/64. */
 export class BfdNetwork {
-  readonly node = `berth-wire-bfdnode${++networks}-${process.pid}`;
-  readonly routerNamespace = `berth-wire-bfdrouter${networks}-${process.pid}`;
+  readonly node = `berth-nettest-bfdnode${++networks}-${process.pid}`;
+  readonly routerNamespace = `berth-nettest-bfdrouter${networks}-${process.pid}`;
   readonly #cleanups: (() => Promise<void>)[] = [];
 
   constructor() {

@@ -36,7 +36,7 @@ export async function tearDown(): Promise<void> {
 }
 
 export function createNamespace(): string {
-  const namespace = `berth-wire-bgp${++namespaces}-${process.pid}`;
+  const namespace = `berth-nettest-bgp${++namespaces}-${process.pid}`;
   run(`ip netns add ${namespace}`);
   run(`ip -n ${namespace} link set lo up`);
   return namespace;

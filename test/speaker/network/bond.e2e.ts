@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 /** The peer's verdicts within three seconds after the bond starts replying from the other MAC. */
-async function conclusions(bondMacs: readonly string[]): Promise<readonly string[]> {
+async function verdicts(bondMacs: readonly string[]): Promise<readonly string[]> {
   const node = { node: "a", mac: NODE_MAC, bondMacs, address4: "192.0.2.1", linkLocal: "" };
   const plan = { ...node, vips: [VIP4, VIP4_B], watched: true, isVoter: true, reportedUsGone: false };
   const segment: SegmentPlan = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", targets: [plan] };
@@ -51,6 +51,6 @@ async function conclusions(bondMacs: readonly string[]): Promise<readonly string
 }
 
 test("a peer that knows the members' MACs accepts the replies, and one that does not declares the node gone", async () => {
-  expect(await conclusions([MEMBER])).toEqual([]);
-  expect((await conclusions([]))[0]).toBe("gone");
+  expect(await verdicts([MEMBER])).toEqual([]);
+  expect((await verdicts([]))[0]).toBe("gone");
 });

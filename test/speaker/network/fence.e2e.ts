@@ -44,7 +44,7 @@ describe("fencing", () => {
     agent.waitFor((m) => m.type === "fenced", from) as Promise<WorkerMessageOf<"fenced">>;
 
   test("frozen for 1 s: drops the requests that queued up, and replies to later ones", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     const from = await frozen(1000, () => {
       for (let i = 0; i < 50; i++) testHost.send(arpRequest(VIP4));
       testHost.send(solicitation(NODE_MAC, { source: "2001:db8::9", target: VIP6, destination: VIP6 }));
@@ -54,7 +54,7 @@ describe("fencing", () => {
       testHost.messages.slice(from).filter((f) => f.hex?.slice(24, 28) === "86dd" && f.hex.slice(108, 110) === "88"),
     ).toEqual([]);
     expect(await requestArp(VIP4)).toHaveLength(1);
-    expect(agent.messages.slice(said).filter((m) => m.type === "fenced" || m.type === "lost")).toEqual([]);
+    expect(agent.messages.slice(firstMessage).filter((m) => m.type === "fenced" || m.type === "lost")).toEqual([]);
   });
 
   test("frozen in the middle of its announcements: the remaining rounds follow", async () => {
@@ -69,21 +69,21 @@ describe("fencing", () => {
   const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", vips: [] };
   /** Sets the peers, so that the test host counts as a cluster node. Without arguments there are none. */
   const watch = (...peers: readonly (typeof PEER)[]) => {
-    const stations = peers.map((one) => ({ ...one, watched: false, isVoter: true, reportedUsGone: false }));
+    const targets = peers.map((one) => ({ ...one, watched: false, isVoter: true, reportedUsGone: false }));
     sendToWorker({
       type: "watch",
-      plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", targets: stations }] },
+      plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", targets }] },
     });
   };
   const announced = (address: string, mac: string) =>
     frameOf((out) => writeAnnouncement("reply", address, mac, out, 0));
 
   test("frozen while a peer announced one address: drops only that address, until a new table", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     watch(PEER);
     await sleep(50);
     await frozen(1000, () => testHost.send(announced(VIP4, PEER.mac)));
-    const lost = await agent.waitFor((m) => m.type === "lost", said);
+    const lost = await agent.waitFor((m) => m.type === "lost", firstMessage);
     expect(lost).toMatchObject({ addresses: [{ address: VIP4, mac: PEER.mac }] });
     expect(await requestArp(VIP4)).toEqual([]);
     expect(await requestArp(VIP4_B)).toHaveLength(1);
@@ -93,32 +93,32 @@ describe("fencing", () => {
   });
 
   test("frozen while a foreign host announced all addresses: keeps them and reports the host to the main thread", async () => {
-    const said = agent.messages.length;
-    const stranger = "02:00:00:00:00:ee";
+    const firstMessage = agent.messages.length;
+    const foreignMac = "02:00:00:00:00:ee";
     watch(PEER);
     await sleep(50);
     await frozen(1000, () => {
-      for (const address of [VIP4, VIP4_B]) testHost.send(announced(address, stranger));
+      for (const address of [VIP4, VIP4_B]) testHost.send(announced(address, foreignMac));
     });
     expect(await requestArp(VIP4)).toHaveLength(1);
     expect(await requestArp(VIP4_B)).toHaveLength(1);
-    const heard = { type: "heard", interface: "eth0", mac: stranger, kind: "announcement" };
-    expect(agent.messages.slice(said)).toEqual(
+    const heard = { type: "heard", interface: "eth0", mac: foreignMac, kind: "announcement" };
+    expect(agent.messages.slice(firstMessage)).toEqual(
       expect.arrayContaining([
         { ...heard, address: VIP4 },
         { ...heard, address: VIP4_B },
       ]),
     );
-    expect(agent.messages.slice(said).filter((m) => m.type === "lost" || m.type === "fenced")).toEqual([]);
+    expect(agent.messages.slice(firstMessage).filter((m) => m.type === "lost" || m.type === "fenced")).toEqual([]);
     watch();
   });
 
   test("frozen with more frames than the queue holds: fenced, until resumed", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     await frozen(1000, () => {
       for (let i = 0; i < 2000; i++) testHost.send(arpRequest(VIP4));
     });
-    const fence = await fenced(said);
+    const fence = await fenced(firstMessage);
     expect(fence.reason).toBe("drops");
     expect(await requestArp(VIP4)).toEqual([]);
     sendToWorker({ type: "resume", fence: fence.fence });
@@ -127,9 +127,9 @@ describe("fencing", () => {
   });
 
   test("frozen for 6 s: fenced, until resumed", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     const from = await frozen(6000, () => testHost.send(arpRequest(VIP4)));
-    const fence = await fenced(said);
+    const fence = await fenced(firstMessage);
     expect(fence).toMatchObject({ reason: "loop-gap" });
     expect(fence.gapMs).toBeGreaterThan(5000);
     expect(repliesFor(VIP4, from)).toEqual([]);
@@ -143,13 +143,13 @@ describe("fencing", () => {
   });
 
   test("main thread blocked for 7 s: replies continue for 3 s, then stop until resumed", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     sendToWorker({ block: 7000 });
     await sleep(1500);
     expect(await requestArp(VIP4)).toHaveLength(1);
     await sleep(2500);
     expect(await requestArp(VIP4)).toEqual([]);
-    const fence = await fenced(said);
+    const fence = await fenced(firstMessage);
     expect(fence.reason).toBe("main-silent");
     expect(await requestArp(VIP4)).toEqual([]);
     sendToWorker({ type: "resume", fence: fence.fence });
@@ -165,14 +165,14 @@ describe("fencing", () => {
     testHost.send(announcement);
     await sleep(200);
     expect(await requestArp(VIP4)).toHaveLength(1);
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     sendToWorker({ block: 2_000 });
     await sleep(100);
     testHost.send(announcement);
     await sleep(200);
     expect(await requestArp(VIP4)).toEqual([]);
     expect(await requestArp(VIP4_B)).toHaveLength(1);
-    const lost = await agent.waitFor((m) => m.type === "lost", said);
+    const lost = await agent.waitFor((m) => m.type === "lost", firstMessage);
     expect(lost).toMatchObject({ addresses: [{ address: VIP4, mac: PEER.mac }] });
     await hold(ALL);
     expect(await requestArp(VIP4)).toHaveLength(1);
@@ -182,12 +182,15 @@ describe("fencing", () => {
 
 describe("links that change", () => {
   test("replies again after carrier is lost and restored", async () => {
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     run(`ip -n ${NODE_NS} link set eth0 down`);
-    await agent.waitFor((m) => m.type === "links" && m.links.some((l) => l.name === "eth0" && !l.carrier), said);
+    await agent.waitFor(
+      (m) => m.type === "links" && m.links.some((l) => l.name === "eth0" && !l.carrier),
+      firstMessage,
+    );
     expect(await requestArp(VIP4)).toEqual([]);
     run(`ip -n ${NODE_NS} link set eth0 up`);
-    await agent.waitFor((m) => m.type === "links" && m.links.some((l) => l.name === "eth0" && l.carrier), said);
+    await agent.waitFor((m) => m.type === "links" && m.links.some((l) => l.name === "eth0" && l.carrier), firstMessage);
     await sleep(200);
     expect(await requestArp(VIP4)).toHaveLength(1);
   });
@@ -195,10 +198,10 @@ describe("links that change", () => {
     run(`ip -n ${NODE_NS} link set eth0 address 02:00:00:00:00:77`);
     await sleep(200);
     expect((await requestArp(VIP4)).map((f) => f.hex.slice(44, 56))).toEqual(["020000000077"]);
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     sendToWorker({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
     await sleep(300);
-    expect(agent.messages.slice(said).filter((m) => m.type === "heard")).toEqual([]);
+    expect(agent.messages.slice(firstMessage).filter((m) => m.type === "heard")).toEqual([]);
   });
   test("replies and rejoins its groups after the interface is recreated", async () => {
     run(`ip -n ${NODE_NS} link del eth0`);

@@ -16,8 +16,8 @@ const CORPUS = 4096;
 const MACS = 200;
 
 const [index, node = "", seed, durationMs] = process.argv.slice(2);
-const dice = new FuzzRandom(Number(seed));
-const mac = () => `02:66:00:00:00:${dice.below(MACS).toString(16).padStart(2, "0")}`;
+const random = new FuzzRandom(Number(seed));
+const mac = () => `02:66:00:00:00:${random.below(MACS).toString(16).padStart(2, "0")}`;
 const plain = (text: string) => text.replaceAll(":", "");
 const valid = [
   ...recordedFrames().values(),
@@ -29,14 +29,14 @@ const valid = [
 
 function forged(): Uint8Array {
   const out = new Uint8Array(128);
-  const kind = dice.below(10);
-  if (kind < 6) return mutateFrame(dice, valid);
-  if (kind === 6) return dice.of(valid).slice();
+  const kind = random.below(10);
+  if (kind < 6) return mutateFrame(random, valid);
+  if (kind === 6) return random.of(valid).slice();
   // Announce addresses that the node holds, and addresses that it only listens for.
-  const address = dice.of([VIP4, VIP6, "203.0.113.7", `203.0.113.${dice.below(250)}`]);
-  const form = address.includes(":") ? "advertisement" : dice.of(["request", "reply"] as const);
+  const address = random.of([VIP4, VIP6, "203.0.113.7", `203.0.113.${random.below(250)}`]);
+  const form = address.includes(":") ? "advertisement" : random.of(["request", "reply"] as const);
   if (kind < 9) return out.slice(0, writeAnnouncement(form, address, mac(), out, 0));
-  return Uint8Array.of(...hex("ffffffffffff0200000000660806"), ...dice.bytes(1400));
+  return Uint8Array.of(...hex("ffffffffffff0200000000660806"), ...random.bytes(1400));
 }
 
 /**
@@ -44,9 +44,9 @@ function forged(): Uint8Array {
  * sockets.
  */
 function addressed(frame: Uint8Array): Uint8Array {
-  if (frame.length < 14) return Uint8Array.of(...frame, ...dice.bytes(14 - frame.length));
-  frame.set(hex(dice.below(16) === 0 ? "ffffffffffff" : node), 0);
-  if (dice.below(8) > 0) frame.set(hex(mac()), 6);
+  if (frame.length < 14) return Uint8Array.of(...frame, ...random.bytes(14 - frame.length));
+  frame.set(hex(random.below(16) === 0 ? "ffffffffffff" : node), 0);
+  if (random.below(8) > 0) frame.set(hex(mac()), 6);
   return frame;
 }
 

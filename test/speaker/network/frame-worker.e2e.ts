@@ -233,7 +233,7 @@ describe("probes", () => {
 
 describe("withdrawal", () => {
   test("sends no reply for a withdrawn address after `applied`, despite continuous requests", async () => {
-    const asking = setInterval(() => testHost.send(arpRequest(VIP4)), 1);
+    const requestTimer = setInterval(() => testHost.send(arpRequest(VIP4)), 1);
     await sleep(200);
     expect(repliesFor(VIP4, 0).length).toBeGreaterThan(0);
     await hold([VIP4_B, VIP6]);
@@ -241,7 +241,7 @@ describe("withdrawal", () => {
     await sleep(30);
     const from = testHost.messages.length;
     await sleep(500);
-    clearInterval(asking);
+    clearInterval(requestTimer);
     expect(repliesFor(VIP4, from)).toEqual([]);
     expect(await requestArp(VIP4_B)).toHaveLength(1);
     await hold(ALL);
@@ -261,13 +261,13 @@ describe("two interfaces on one segment", () => {
     const from = agent.messages.length;
     sendToWorker({ type: "announce", address: VIP4, interface: "eth0", reason: "first-holder" });
     await sleep(500);
-    const told = agent.messages.filter((m) => m.type === "same-segment");
-    expect(told[0]).toEqual({ type: "same-segment", interfaces: ["eth0", "eth1"] });
+    const reports = agent.messages.filter((m) => m.type === "same-segment");
+    expect(reports[0]).toEqual({ type: "same-segment", interfaces: ["eth0", "eth1"] });
     expect(agent.messages.slice(from).filter((m) => m.type === "heard" || m.type === "announced")).toEqual([]);
   });
   test("this node's probe on one gets no reply from the other", () => {
-    const asked = attempt(`ip netns exec ${NODE_NS} arping -0 -c 2 -w 3 -i eth1 ${VIP4}`);
-    expect(asked).toContain("0 packets received");
+    const output = attempt(`ip netns exec ${NODE_NS} arping -0 -c 2 -w 3 -i eth1 ${VIP4}`);
+    expect(output).toContain("0 packets received");
   });
 });
 

@@ -80,7 +80,7 @@ export async function setUpNetwork(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
   agent = new NamespaceProcess(NODE_NS, "test/speaker/network/agent.ts", [], true);
-  testHost = new NamespaceProcess(CLIENT_NS, "test/speaker/network/station.ts", [
+  testHost = new NamespaceProcess(CLIENT_NS, "test/speaker/network/test-host.ts", [
     String(interfaceIndex(CLIENT_NS, "eth0")),
   ]);
   await Promise.all([agent.waitFor((m) => m.type === "links"), testHost.waitFor((m) => m.ready === true)]);

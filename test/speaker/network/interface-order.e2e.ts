@@ -26,7 +26,7 @@ test.each([
       ip(`addr add ${address} dev eth${index} noprefixroute`);
     });
     const agent = new NamespaceProcess<KernelReport>(NODE_NS, "test/speaker/network/kernel-agent.ts", [], true);
-    const next = (order: string, from: number) => agent.waitFor((said) => said.order === order, from);
+    const next = (order: string, from: number) => agent.waitFor((report) => report.order === order, from);
     try {
       await next("eth0 eth1", 0);
       const before = agent.messages.length;
@@ -36,7 +36,7 @@ test.each([
       const after = agent.messages.length;
       ip(`route add ${network} dev eth0 metric 50`);
       await next("eth0 eth1", after);
-      expect(agent.messages.findLast((said) => said.order !== undefined)?.order).toBe("eth0 eth1");
+      expect(agent.messages.findLast((report) => report.order !== undefined)?.order).toBe("eth0 eth1");
     } finally {
       await agent.end();
     }

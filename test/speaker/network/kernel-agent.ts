@@ -12,13 +12,13 @@ export interface KernelReport {
   readonly localRoutes?: readonly string[];
 }
 
-const say = (said: KernelReport) => process.stdout.write(`${JSON.stringify(said)}\n`);
+const print = (report: KernelReport) => process.stdout.write(`${JSON.stringify(report)}\n`);
 const links = new Rtnetlink();
 const kernel = new KernelReader((input) => {
-  if (input.type === "local-routes") say({ localRoutes: input.networks });
+  if (input.type === "local-routes") print({ localRoutes: input.networks });
   if (input.type !== "worker" || input.message.type !== "links") return;
   const order = usableInterfaces(input.message.links).map((one) => one.name);
-  say({ order: order.join(" ") });
+  print({ order: order.join(" ") });
 });
 setInterval(() => {
   const changed = links.drain();

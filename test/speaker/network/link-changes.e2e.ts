@@ -70,9 +70,9 @@ describe("multicast listener reports", () => {
     expect(members()).not.toContain(macOf(FREE_GROUP));
   });
   test("are sent again after a link flap", async () => {
-    const [said, from] = [agent.messages.length, testHost.messages.length];
+    const [firstMessage, from] = [agent.messages.length, testHost.messages.length];
     run(`ip -n ${NODE_NS} link set eth0 down`);
-    await linked(said, false);
+    await linked(firstMessage, false);
     run(`ip -n ${NODE_NS} link set eth0 up`);
     await reported(from);
     expect(await nd()).toHaveLength(1);
@@ -112,9 +112,9 @@ describe("an interface that becomes a port of a bridge", () => {
   test("stops replying at once without the main thread; the bridge replies once it is in the table, and vice versa", async () => {
     run(`ip -n ${NODE_NS} link add br9 address 02:00:00:00:00:b9 type bridge mcast_snooping 0`);
     run(`ip -n ${NODE_NS} link set br9 up`);
-    const said = agent.messages.length;
+    const firstMessage = agent.messages.length;
     run(`ip -n ${NODE_NS} link set eth0 master br9`);
-    await agent.waitFor((m) => m.type === "links" && m.links.some((one) => one.master === "br9"), said);
+    await agent.waitFor((m) => m.type === "links" && m.links.some((one) => one.master === "br9"), firstMessage);
     expect(await requestArp(VIP4)).toEqual([]);
     sendToWorker({ type: "listen", interfaces: ["br9"], addresses: [] });
     await holdEntries([{ address: VIP4, interface: "br9" }]);

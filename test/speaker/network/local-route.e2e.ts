@@ -18,18 +18,18 @@ test("the speaker reports the local route while the kernel replies for it, until
   const isAnswered = () =>
     !attempt(`ip netns exec ${CLIENT_NS} arping -c 1 -w 1 -i eth0 ${VIP4}`).includes("0 packets received");
   const agent = new NamespaceProcess<KernelReport>(NODE_NS, "test/speaker/network/kernel-agent.ts", [], true);
-  const told = (route: string, isThere: boolean, from: number) =>
-    agent.waitFor((said) => said.localRoutes !== undefined && said.localRoutes.includes(route) === isThere, from);
+  const waitForRoute = (route: string, isThere: boolean, from: number) =>
+    agent.waitFor((report) => report.localRoutes !== undefined && report.localRoutes.includes(route) === isThere, from);
   try {
-    await told(`${VIP4}/32`, false, 0);
+    await waitForRoute(`${VIP4}/32`, false, 0);
     expect(isAnswered()).toBe(false);
     const before = agent.messages.length;
     run(`ip -n ${NODE_NS} route add local ${VIP4} dev lo`);
-    await told(`${VIP4}/32`, true, before);
+    await waitForRoute(`${VIP4}/32`, true, before);
     expect(isAnswered()).toBe(true);
     const after = agent.messages.length;
     run(`ip -n ${NODE_NS} route del local ${VIP4}`);
-    await told(`${VIP4}/32`, false, after);
+    await waitForRoute(`${VIP4}/32`, false, after);
     expect(isAnswered()).toBe(false);
   } finally {
     await agent.end();

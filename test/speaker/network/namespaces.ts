@@ -5,10 +5,10 @@ import { createInterface } from "node:readline";
 import { searchPath } from "../../lab/host/run.ts";
 
 /** The names include the process ID, so that two working copies can be tested at once on one machine. */
-export const NODE_NS = `berth-wire-node-${process.pid}`;
-export const CLIENT_NS = `berth-wire-client-${process.pid}`;
-export const FLOOD_NS = `berth-wire-flood-${process.pid}`;
-export const SWITCH_NS = `berth-wire-switch-${process.pid}`;
+export const NODE_NS = `berth-nettest-node-${process.pid}`;
+export const CLIENT_NS = `berth-nettest-client-${process.pid}`;
+export const FLOOD_NS = `berth-nettest-flood-${process.pid}`;
+export const SWITCH_NS = `berth-nettest-switch-${process.pid}`;
 const ROOT = new URL("../../../", import.meta.url).pathname;
 const NODE = `${ROOT}node_modules/.bin/node`;
 
@@ -71,7 +71,7 @@ export function plugFlooder(): void {
 
 /** Removes this process's namespaces, and those left behind by killed processes. */
 export function removeNamespaces(): void {
-  for (const [ns, owner] of run("ip netns list").matchAll(/^berth-wire-\w+-(\d+)/gm))
+  for (const [ns, owner] of run("ip netns list").matchAll(/^berth-nettest-\w+-(\d+)/gm))
     if (Number(owner) === process.pid || !existsSync(`/proc/${owner}`)) attempt(`ip netns del ${ns}`);
 }
 
@@ -118,7 +118,8 @@ export class NamespaceProcess<Message extends object> {
       const found = this.messages.slice(from).find(matches);
       if (found !== undefined) return found;
       const left = until - Date.now();
-      if (left <= 0) throw new Error(`not heard; had ${JSON.stringify(this.messages.slice(from))}`);
+      if (left <= 0)
+        throw new Error(`no matching message arrived; received ${JSON.stringify(this.messages.slice(from))}`);
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, left);
         this.#wake = () => {

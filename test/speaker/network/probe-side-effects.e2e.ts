@@ -9,7 +9,7 @@ import { CLIENT_MAC, CLIENT_NS, linkLocalOf, NODE_MAC, NODE_NS, run, sleep } fro
 
 jest.setTimeout(30_000);
 
-const QUESTIONS = 20;
+const PROBES = 20;
 const EVERY_MS = 100;
 /** The kernel solicits three times, a second apart, before it reports the address as unreachable. */
 const GIVES_UP_MS = 4_000;
@@ -28,10 +28,10 @@ afterAll(tearDownNetwork);
 async function typesAfterProbing(destination: string): Promise<readonly string[]> {
   const source = linkLocalOf(CLIENT_NS, "eth0");
   const probe = { interface: "eth0", address: VIP6, mac: NODE_MAC, destination, source };
-  const question = frameOf((out) => writeDetectorProbe(probe, CLIENT_MAC, out, 0));
+  const request = frameOf((out) => writeDetectorProbe(probe, CLIENT_MAC, out, 0));
   const from = testHost.messages.length;
-  for (let count = 0; count < QUESTIONS; count++) {
-    testHost.send(question);
+  for (let count = 0; count < PROBES; count++) {
+    testHost.send(request);
     await sleep(EVERY_MS);
   }
   await sleep(GIVES_UP_MS);
@@ -46,7 +46,7 @@ const loudOf = (types: readonly string[]) => [...new Set(types.flatMap((type) =>
 
 test("probes sent to the link-local address all get a reply, and the holder's kernel sends nothing", async () => {
   const types = await typesAfterProbing(linkLocalOf(NODE_NS, "eth0"));
-  expect(types.filter((type) => type === ADVERTISEMENT)).toHaveLength(QUESTIONS);
+  expect(types.filter((type) => type === ADVERTISEMENT)).toHaveLength(PROBES);
   expect(loudOf(types)).toEqual([]);
 });
 

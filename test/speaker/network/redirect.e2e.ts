@@ -83,7 +83,7 @@ test("an unread redirect does not make the loop spin while the worker is fenced"
   const client = await connectOrphanedClient();
   sendToWorker({ type: "announce", address: VIP6, interface: "eth0", reason: "holder-unreachable" });
   await sleep(1_500);
-  const said = agent.messages.length;
+  const firstMessage = agent.messages.length;
   // The worker stops replying after 3 s of this.
   sendToWorker({ block: 7_000 });
   await sleep(3_500);
@@ -93,5 +93,5 @@ test("an unread redirect does not make the loop spin while the worker is fenced"
   const before = usedS();
   await sleep(1_000);
   expect(usedS() - before).toBeLessThan(0.4);
-  expect(await agent.waitFor((m) => m.type === "fenced", said)).toMatchObject({ reason: "main-silent" });
+  expect(await agent.waitFor((m) => m.type === "fenced", firstMessage)).toMatchObject({ reason: "main-silent" });
 });

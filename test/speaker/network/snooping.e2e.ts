@@ -54,13 +54,15 @@ const solicit = () => requestNd(toGroup(VIP6, GROUP, "33:33:ff:00:01:00"));
 /**
  * The MACs in the replies. If a busy machine stalled the worker into a fence, it is resumed, as the speaker would do.
  */
-async function answered(ask: () => ReturnType<typeof requestNd> = solicit): Promise<readonly (string | undefined)[]> {
+async function replyingMacs(
+  request: () => ReturnType<typeof requestNd> = solicit,
+): Promise<readonly (string | undefined)[]> {
   for (let tries = 0; tries < 10; tries++) {
     for (const m of agent.messages.slice(resumed))
       if (m.type === "fenced") sendToWorker({ type: "resume", fence: m.fence });
     resumed = agent.messages.length;
-    const answers = await ask();
-    if (answers.length > 0) return answers.map(({ message }) => message.linkLayer);
+    const replies = await request();
+    if (replies.length > 0) return replies.map(({ message }) => message.linkLayer);
   }
   return [];
 }
@@ -79,7 +81,7 @@ const older = (from: number, type: 131 | 132) =>
 
 beforeAll(async () => {
   await setUpNetwork();
-  tap = new NamespaceProcess(SWITCH_NS, "test/speaker/network/station.ts", [String(interfaceIndex(SWITCH_NS, "p0"))]);
+  tap = new NamespaceProcess(SWITCH_NS, "test/speaker/network/test-host.ts", [String(interfaceIndex(SWITCH_NS, "p0"))]);
   await tap.waitFor((m) => m.ready === true);
   await hold([VIP4]);
   setBridge(SNOOPING);
@@ -103,7 +105,7 @@ describe("version 2", () => {
     const from = tap.messages.length;
     await hold([VIP4, VIP6]);
     await becomes(() => portsOf(GROUP), ["p0"]);
-    expect(await answered()).toEqual([NODE_MAC]);
+    expect(await replyingMacs()).toEqual([NODE_MAC]);
     expect(records(from, 4)[0]?.source).toBe("fe80000000000000000000fffe000001");
     await becomes(() => records(from, 4).length >= 2, true);
     expect(run(`ip netns exec ${NODE_NS} cat /proc/net/igmp6`)).not.toContain(GROUP_HEX);
@@ -112,7 +114,7 @@ describe("version 2", () => {
     const from = tap.messages.length;
     await sleep(2 * FORGOTTEN_MS);
     expect(portsOf(GROUP)).toEqual(["p0"]);
-    expect(await answered()).toEqual([NODE_MAC]);
+    expect(await replyingMacs()).toEqual([NODE_MAC]);
     expect(records(from, 2).length).toBeGreaterThanOrEqual(3);
   });
   test("the membership expires while the process is stopped, and returns when it continues", async () => {
@@ -121,14 +123,14 @@ describe("version 2", () => {
     await becomes(() => portsOf(GROUP), []);
     agent.signal("SIGCONT");
     await becomes(() => portsOf(GROUP), ["p0"]);
-    expect(await answered()).toEqual([NODE_MAC]);
+    expect(await replyingMacs()).toEqual([NODE_MAC]);
   });
   test("reports again after a link flap clears the switch's table", async () => {
     run(`ip -n ${NODE_NS} link set eth0 down`);
     await becomes(() => portsOf(GROUP), []);
     run(`ip -n ${NODE_NS} link set eth0 up`);
     await becomes(() => portsOf(GROUP), ["p0"]);
-    expect(await answered()).toEqual([NODE_MAC]);
+    expect(await replyingMacs()).toEqual([NODE_MAC]);
   });
   test("reports again after a flap that ended before the process noticed", async () => {
     agent.signal("SIGSTOP");
@@ -146,11 +148,11 @@ describe("version 2", () => {
     const from = tap.messages.length;
     run(`ip -n ${NODE_NS} addr del ${source}/64 dev eth0`);
     await becomes(() => records(from, 4)[0]?.source, "0".repeat(32));
-    expect(await answered()).toEqual([NODE_MAC]);
-    const [since, told] = [tap.messages.length, agent.messages.length];
+    expect(await replyingMacs()).toEqual([NODE_MAC]);
+    const [since, firstMessage] = [tap.messages.length, agent.messages.length];
     run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv6.conf.eth0.accept_dad=1`);
     run(`ip -n ${NODE_NS} addr add ${source}/64 dev eth0`);
-    await agent.waitFor((m) => m.type === "links" && JSON.stringify(m).includes('"tentative":true'), told);
+    await agent.waitFor((m) => m.type === "links" && JSON.stringify(m).includes('"tentative":true'), firstMessage);
     await becomes(() => records(since, 4).at(-1)?.source, "fe80000000000000000000fffe000001");
     expect(JSON.stringify(agent.messages.findLast((m) => m.type === "links"))).not.toContain("tentative");
     run(`ip netns exec ${NODE_NS} sysctl -qw net.ipv6.conf.eth0.accept_dad=0`);
@@ -175,7 +177,7 @@ describe("version 2", () => {
     const from = tap.messages.length;
     await hold([VIP4]);
     await sleep(FORGOTTEN_MS);
-    expect([records(from, 3), portsOf(GROUP), await answered()]).toEqual([[], ["p0"], [NODE_MAC]]);
+    expect([records(from, 3), portsOf(GROUP), await replyingMacs()]).toEqual([[], ["p0"], [NODE_MAC]]);
     await successor.end();
     await becomes(() => records(from, 3).length, 1);
     await becomes(() => portsOf(GROUP), []);
@@ -210,7 +212,7 @@ test("uses MLDv1 for reports and leaves when the querier does", async () => {
   await hold([VIP4, VIP6]);
   await becomes(() => portsOf(GROUP), ["p0"]);
   await sleep(2 * FORGOTTEN_MS);
-  expect([portsOf(GROUP), await answered(), records(from, 4)]).toEqual([["p0"], [NODE_MAC], []]);
+  expect([portsOf(GROUP), await replyingMacs(), records(from, 4)]).toEqual([["p0"], [NODE_MAC], []]);
   expect(older(from, 131).length).toBeGreaterThanOrEqual(4);
   expect(older(from, 132)).toEqual([]);
   await hold([VIP4]);
@@ -224,18 +226,18 @@ describe("upper devices", () => {
     run(`ip -n ${NODE_NS} link add mv0 link eth0 address 02:00:00:00:00:56 type macvlan mode bridge`);
     run(`ip -n ${NODE_NS} link set mv0 up`);
     run(`ip -n ${SWITCH_NS} link set p0 type bridge_slave mcast_flood on`);
-    inside = new NamespaceProcess<Frame>(NODE_NS, "test/speaker/network/station.ts", [
+    inside = new NamespaceProcess<Frame>(NODE_NS, "test/speaker/network/test-host.ts", [
       String(interfaceIndex(NODE_NS, "mv0")),
     ]);
     await inside.waitFor((m) => m.ready === true);
-    const question = toGroup(VIP6_B, "ff02::1:ff00:300", "33:33:ff:00:03:00");
+    const groupSolicitation = toGroup(VIP6_B, "ff02::1:ff00:300", "33:33:ff:00:03:00");
     const shown = () => inside?.messages.filter((one) => one.hex?.startsWith("3333ff000300")).length ?? 0;
     sendToWorker({ type: "listen", interfaces: ["eth0", "mv0"], addresses: [] });
     await hold([VIP4]);
-    expect([await requestNd(question), shown()]).toEqual([[], 0]);
+    expect([await requestNd(groupSolicitation), shown()]).toEqual([[], 0]);
     await holdEntries([{ address: VIP6_B, interface: "mv0" }]);
     await sleep(200);
-    expect(await answered(() => requestNd(question))).toEqual(["02:00:00:00:00:56"]);
+    expect(await replyingMacs(() => requestNd(groupSolicitation))).toEqual(["02:00:00:00:00:56"]);
     expect(shown()).toBeGreaterThan(0);
     run(`ip -n ${SWITCH_NS} link set p0 type bridge_slave mcast_flood off`);
     sendToWorker({ type: "listen", interfaces: ["eth0"], addresses: [] });
@@ -253,7 +255,7 @@ describe("upper devices", () => {
     await becomes(() => portsOf(GROUP), ["p0"]);
     await sleep(2 * FORGOTTEN_MS);
     expect([portsOf(GROUP, NODE_NS), portsOf(GROUP)]).toEqual([["br9"], ["p0"]]);
-    expect(await answered()).toEqual(["02:00:00:00:00:b9"]);
+    expect(await replyingMacs()).toEqual(["02:00:00:00:00:b9"]);
   });
 });
 

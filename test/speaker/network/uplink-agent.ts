@@ -10,16 +10,16 @@ import { readRouteTable } from "../../../speaker/host/proc-files.ts";
 import { startUplinkMonitor } from "../../../speaker/host/uplink-monitor.ts";
 import { ping } from "../../../speaker/sockets/ping.ts";
 
-const say = (message: object) => process.stdout.write(`${JSON.stringify(message)}\n`);
+const print = (message: object) => process.stdout.write(`${JSON.stringify(message)}\n`);
 const stop = startUplinkMonitor({
   log: silentLogger,
   initiallyLost: [],
   interfaces: () => ["eth0", "eth1"],
   targets: () => uplinkTargets(["eth0", "eth1"], gatewaysByInterface(readRouteTable())),
-  onLost: (lost) => say({ lost }),
+  onLost: (lost) => print({ lost }),
   sendPing: async (target, timeoutMs, name) => {
     const pong = await ping(target, timeoutMs, name);
-    say({ asked: name, family: target.family, answered: pong.ok });
+    print({ pinged: name, family: target.family, gotReply: pong.ok });
     return pong;
   },
 });

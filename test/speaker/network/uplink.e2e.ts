@@ -16,11 +16,11 @@ import {
 
 jest.setTimeout(60_000);
 
-interface Said {
+interface UplinkReport {
   readonly lost?: readonly string[];
-  readonly asked?: string;
+  readonly pinged?: string;
   readonly family?: 4 | 6;
-  readonly answered?: boolean;
+  readonly gotReply?: boolean;
 }
 
 /**
@@ -28,7 +28,7 @@ interface Said {
  * broken.
  */
 const UNUSED_MAC = "02:00:00:00:00:99";
-let agent: NamespaceProcess<Said>;
+let agent: NamespaceProcess<UplinkReport>;
 
 beforeAll(() => {
   if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
@@ -44,14 +44,14 @@ async function runScenario(gateway: string, family: 4 | 6): Promise<void> {
   const version = `-${family}`;
   run(`ip -n ${NODE_NS} ${version} route add default via ${gateway} dev eth0`);
   agent = new NamespaceProcess(NODE_NS, "test/speaker/network/uplink-agent.ts", [], true);
-  await agent.waitFor((said) => said.asked === "eth0" && said.family === family && said.answered === true);
+  await agent.waitFor((message) => message.pinged === "eth0" && message.family === family && message.gotReply === true);
   run(`ip -n ${NODE_NS} neigh replace ${gateway} lladdr ${UNUSED_MAC} dev eth0 nud permanent`);
-  await agent.waitFor((said) => said.lost?.join() === "eth0", 0, 30_000);
+  await agent.waitFor((message) => message.lost?.join() === "eth0", 0, 30_000);
   const from = agent.messages.length;
   run(`ip -n ${NODE_NS} neigh del ${gateway} dev eth0`);
-  await agent.waitFor((said) => said.lost?.length === 0, from, 30_000);
+  await agent.waitFor((message) => message.lost?.length === 0, from, 30_000);
   // eth1 has no default route, so there is no gateway to ping.
-  expect(agent.messages.some((said) => said.asked === "eth1")).toBe(false);
+  expect(agent.messages.some((message) => message.pinged === "eth1")).toBe(false);
   await agent.end();
   attempt(`ip -n ${NODE_NS} ${version} route del default`);
 }

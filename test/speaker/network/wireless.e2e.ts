@@ -9,10 +9,10 @@ beforeAll(buildNamespaces);
 afterAll(removeNamespaces);
 
 test.each([
-  ["a wireless interface is promiscuous while the speaker listens on it", " radio", 1],
+  ["a wireless interface is promiscuous while the speaker listens on it", " wireless", 1],
   ["a wired interface is not made promiscuous", "", 0],
 ])("%s", (_, argument, open) => {
-  const script = new URL("radio-once.ts", import.meta.url).pathname;
-  const said = run(`ip netns exec ${NODE_NS} ${process.execPath} ${script}${argument}`);
-  expect(JSON.parse(said)).toEqual({ failures: [], open, closed: 0 });
+  const script = new URL("open-sockets-once.ts", import.meta.url).pathname;
+  const output = run(`ip netns exec ${NODE_NS} ${process.execPath} ${script}${argument}`);
+  expect(JSON.parse(output)).toEqual({ failures: [], open, closed: 0 });
 });

@@ -17,10 +17,10 @@ function start(...args: readonly string[]) {
     stdio: ["ignore", "pipe", "inherit"],
   });
   children.push(child);
-  const said: string[] = [];
-  child.stdout?.on("data", (text: Buffer) => said.push(String(text)));
+  const output: string[] = [];
+  child.stdout?.on("data", (text: Buffer) => output.push(String(text)));
   const messages = () =>
-    said
+    output
       .join("")
       .split("\n")
       .slice(0, -1)

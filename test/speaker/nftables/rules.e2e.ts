@@ -32,7 +32,7 @@ const FAMILIES = [
 const PORTS = 10;
 const ALL_OK = { ok: PORTS * FAMILIES.length };
 
-const nsOf = (node: number) => `berth-wire-n${node}-${process.pid}`;
+const nsOf = (node: number) => `berth-nettest-n${node}-${process.pid}`;
 const servers: NamespaceProcess<object>[] = [];
 let client: HttpClient;
 let ring: Set<number>;

@@ -2,7 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { createLinks, type LinksInput } from "../../../speaker/sockets/link-state.ts";
 import type { LinkMessage } from "../../../speaker/sockets/netlink.ts";
-import { play } from "./recorded.ts";
+import { replay } from "./recorded.ts";
 
 const CARRIER = 0x1_1043;
 const NO_CARRIER = 0x1003;
@@ -40,6 +40,6 @@ test.each<[string, readonly LinksInput[], readonly LinkMessage[]]>([
   ["the bond regains carrier", [down(bond), { ...bond, hasPathChanged: true }], []],
   ["a link is removed after its failover", [down(ownMac), { type: "link-gone", index: vlan.index }], [bond]],
 ])("failovers counted when %s", (_, events, expected) => {
-  const { state } = play(createLinks(), [bond, vlan, sameMac, ownMac, bridge, port, ...events]);
+  const { state } = replay(createLinks(), [bond, vlan, sameMac, ownMac, bridge, port, ...events]);
   expect([...state.failovers]).toEqual(expected.map(({ index }) => [index, 1]));
 });

@@ -7,7 +7,7 @@ import type { Link } from "../../../speaker/sockets/link.ts";
 import { createLinks, type LinksState, listLinks } from "../../../speaker/sockets/link-state.ts";
 import { isWireless } from "../../../speaker/sockets/wireless.ts";
 import { toHex } from "../layer2/packet/fixtures.ts";
-import { messages, play } from "./recorded.ts";
+import { messages, replay } from "./recorded.ts";
 
 const recorded = (name: string) => messages(`guest/${name}`);
 const lines = (name: string) =>
@@ -15,7 +15,7 @@ const lines = (name: string) =>
     .split("\n")
     .filter((line) => line !== "" && !line.startsWith("#"));
 const dump = [{ type: "resync" } as const, ...recorded("dump-links"), ...recorded("dump-addresses")];
-const having = (...names: string[]) => play(createLinks(), [...dump, ...names.flatMap(recorded)]).state;
+const having = (...names: string[]) => replay(createLinks(), [...dump, ...names.flatMap(recorded)]).state;
 const link = (state: LinksState, name: string): Link | undefined => listLinks(state)?.find((one) => one.name === name);
 const used = (state: LinksState) => usableInterfaces(listLinks(state) ?? []).map((one) => one.name);
 

@@ -4,7 +4,7 @@ import { parseMac } from "../../../lib/address/mac.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { createLinks, type LinksInput, listLinks } from "../../../speaker/sockets/link-state.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
-import { play } from "./recorded.ts";
+import { replay } from "./recorded.ts";
 
 const IFLA = { ADDRESS: 1, IFNAME: 3, MASTER: 10, LINKINFO: 18, PROP_LIST: 52, ALT_IFNAME: 53, PERM_ADDRESS: 54 };
 const IFLA_INFO_KIND = 1;
@@ -48,7 +48,7 @@ function newLink(index: number, name: string, kind: string, ...more: readonly At
 
 function linksAfter(...inputs: readonly (readonly LinksInput[])[]) {
   const done = [2, 3].map((sequence): LinksInput => ({ type: "done", sequence, interrupted: false }));
-  return listLinks(play(createLinks(), [{ type: "resync" }, ...inputs.flat(), ...done]).state) ?? [];
+  return listLinks(replay(createLinks(), [{ type: "resync" }, ...inputs.flat(), ...done]).state) ?? [];
 }
 
 test("a bond and upper devices with its MAC list the current and permanent MACs of all members", () => {
@@ -83,7 +83,8 @@ test("reads every alternative name of an interface, and forgets previous ones", 
   ];
   const eth0 = (...more: readonly Attribute[]) =>
     newLink(2, "eth0", "", [IFLA.ADDRESS, mac("02:00:00:00:00:0a")], ...more);
-  const told = (...inputs: readonly (readonly LinksInput[])[]) => linksAfter(...inputs).map((one) => one.altNames);
-  expect(told(eth0(names("enp1s0", "enx02000000000a")))).toEqual([["enp1s0", "enx02000000000a"]]);
-  expect(told(eth0(names("enp1s0")), eth0())).toEqual([[]]);
+  const altNamesAfter = (...inputs: readonly (readonly LinksInput[])[]) =>
+    linksAfter(...inputs).map((one) => one.altNames);
+  expect(altNamesAfter(eth0(names("enp1s0", "enx02000000000a")))).toEqual([["enp1s0", "enx02000000000a"]]);
+  expect(altNamesAfter(eth0(names("enp1s0")), eth0())).toEqual([[]]);
 });

@@ -3,14 +3,14 @@ import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.
 import type { Link } from "../../../speaker/sockets/link.ts";
 import { createLinks, type LinksInput, type LinksState, listLinks } from "../../../speaker/sockets/link-state.ts";
 import { encodeDumpRequest, parseNetlink, RTM_GETADDR, RTM_GETLINK } from "../../../speaker/sockets/netlink.ts";
-import { datagrams, messages, play } from "./recorded.ts";
+import { datagrams, messages, replay } from "./recorded.ts";
 
 const resync: LinksInput = { type: "resync" };
 /** The sequence numbers of the recording are those of the first dump of a fresh state. */
-const dumped = play(createLinks(), [resync, ...messages("dump-links"), ...messages("dump-addresses")]).state;
+const dumped = replay(createLinks(), [resync, ...messages("dump-links"), ...messages("dump-addresses")]).state;
 const link = (state: LinksState, index: number): Link | undefined =>
   listLinks(state)?.find((one) => one.index === index);
-const having = (...names: string[]) => play(dumped, names.flatMap(messages)).state;
+const having = (...names: string[]) => replay(dumped, names.flatMap(messages)).state;
 
 const ETH0: Link = {
   index: 2,
@@ -59,13 +59,13 @@ test.each([
     flags,
     hasPathChanged: false,
   };
-  const state = play(createLinks(), [{ type: "resync" }, input]).state;
+  const state = replay(createLinks(), [{ type: "resync" }, input]).state;
   const sequence = (offset: number): LinksInput => ({
     type: "done",
     sequence: state.dump * 2 + offset,
     interrupted: false,
   });
-  expect(listLinks(play(state, [sequence(0), sequence(1)]).state)?.map((one) => one.broadcast)).toEqual([broadcast]);
+  expect(listLinks(replay(state, [sequence(0), sequence(1)]).state)?.map((one) => one.broadcast)).toEqual([broadcast]);
 });
 
 test("a VRF member is usable, but a bridge port is not", () => {
@@ -87,7 +87,7 @@ test("a VRF member is usable, but a bridge port is not", () => {
     { type: "address", index: 4, address: "10.0.0.1", prefixLength: 24, metric: 0 },
   ];
   const done = [2, 3].map((sequence): LinksInput => ({ type: "done", sequence, interrupted: false }));
-  const links = listLinks(play(createLinks(), [resync, ...found, ...done]).state) ?? [];
+  const links = listLinks(replay(createLinks(), [resync, ...found, ...done]).state) ?? [];
   expect(links.map(({ name, master }) => [name, master])).toEqual([
     ["blue", ""],
     ["br0", ""],
@@ -123,9 +123,9 @@ describe("a recorded dump", () => {
   });
 
   test("is requested in two parts and reported when both have arrived", () => {
-    const begun = play(createLinks(), [resync]);
+    const begun = replay(createLinks(), [resync]);
     expect(begun.effects).toEqual([{ type: "dump-links", sequence: 2 }]);
-    const half = play(begun.state, messages("dump-links"));
+    const half = replay(begun.state, messages("dump-links"));
     expect(half.effects).toEqual([{ type: "dump-addresses", sequence: 3 }]);
     expect([listLinks(createLinks()), listLinks(begun.state), listLinks(half.state)]).toEqual([
       undefined,
@@ -136,7 +136,7 @@ describe("a recorded dump", () => {
 
   test("restarts if it was interrupted", () => {
     const inputs = messages("dump-links").map((m): LinksInput => (m.type === "done" ? { ...m, interrupted: true } : m));
-    expect(play(createLinks(), [resync, ...inputs]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
+    expect(replay(createLinks(), [resync, ...inputs]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
   });
 
   test("restarts once, at its end, if only its first message is flagged as interrupted", () => {
@@ -145,7 +145,7 @@ describe("a recorded dump", () => {
       return parsed.ok ? parsed.value : [];
     });
     const done: LinksInput = { type: "done", sequence: 4, interrupted: false };
-    expect(play(createLinks(), [resync, ...inputs, done]).effects.slice(1)).toEqual([
+    expect(replay(createLinks(), [resync, ...inputs, done]).effects.slice(1)).toEqual([
       { type: "dump-links", sequence: 4 },
       { type: "dump-addresses", sequence: 5 },
     ]);
@@ -153,15 +153,15 @@ describe("a recorded dump", () => {
 
   test("restarts if the kernel rejected it", () => {
     const refused: LinksInput = { type: "error", sequence: 2, errno: 16 };
-    expect(play(createLinks(), [resync, refused]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
-    expect(play(dumped, [refused]).effects).toEqual([]);
+    expect(replay(createLinks(), [resync, refused]).effects.at(-1)).toEqual({ type: "dump-links", sequence: 4 });
+    expect(replay(dumped, [refused]).effects).toEqual([]);
   });
 
   test("after lost events, removes missing links and keeps changes reported meanwhile", () => {
     const [first, ...rest] = messages("dump-links");
     const relabelled = (inputs: readonly LinksInput[], sequence: number) =>
       inputs.map((m): LinksInput => (m.type === "done" ? { ...m, sequence } : m));
-    const again = play(having("renamed"), [
+    const again = replay(having("renamed"), [
       resync,
       ...relabelled([first, ...rest].filter((m) => m?.type !== "link" || m.index !== 5) as LinksInput[], 4),
       ...messages("address-added"),
@@ -216,7 +216,7 @@ describe("recorded events", () => {
       );
       for (const parsed of [withFlag, short]) {
         if (!parsed.ok) throw new Error(parsed.reason);
-        const state = play(dumped, [...parsed.value]).state;
+        const state = replay(dumped, [...parsed.value]).state;
         const address = link(state, 4)?.addresses.find((one) => one.address === "203.0.113.1");
         expect([at, flag, address?.tentative]).toEqual([at, flag, tentative]);
       }
@@ -229,7 +229,7 @@ describe("recorded events", () => {
       if (!parsed.ok) throw new Error(parsed.reason);
       return parsed.value;
     });
-    const state = play(createLinks(), [resync, ...messages("dump-links"), ...inputs]).state;
+    const state = replay(createLinks(), [resync, ...messages("dump-links"), ...inputs]).state;
     expect(link(state, 2)?.addresses).toEqual(
       ETH0.addresses.map((one) => (one.address.includes(":") ? { ...one, temporary: true } : one)),
     );
@@ -241,7 +241,7 @@ describe("recorded events", () => {
   });
   test("a master in another namespace has no name, but owns the link", () => {
     const [eth1] = messages("dump-links").filter((m) => m.type === "link" && m.index === 3);
-    const state = play(dumped, [{ ...eth1, master: 77 } as LinksInput]).state;
+    const state = replay(dumped, [{ ...eth1, master: 77 } as LinksInput]).state;
     expect(link(state, 3)?.master).toBe("#77");
   });
 });

@@ -27,10 +27,10 @@ const messages = names.flatMap(datagrams).flatMap((datagram) => {
 const REASONS = ["netlink-short", "netlink-length", "netlink-attribute"];
 
 test("a mutated message is rejected with a reason or read within bounds, and the link list stays valid", () => {
-  const dice = new FuzzRandom(SEED);
+  const random = new FuzzRandom(SEED);
   let [state, refused, read] = [createLinks(), 0, 0];
   for (let run = 0; run < RUNS; run++) {
-    const input = mutateBytes(dice, messages);
+    const input = mutateBytes(random, messages);
     try {
       const [one, other] = decodeTwice(input, ({ bytes, at, end }) => parseNetlink(bytes.subarray(at, end)));
       if (JSON.stringify(one) !== JSON.stringify(other)) throw new Error("read beyond its end");

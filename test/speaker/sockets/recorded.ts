@@ -20,7 +20,7 @@ export function messages(name: string): LinksInput[] {
   });
 }
 
-export function play(state: LinksState, inputs: readonly LinksInput[]) {
+export function replay(state: LinksState, inputs: readonly LinksInput[]) {
   const effects: object[] = [];
   let now = state;
   for (const input of inputs) {

@@ -39,7 +39,7 @@ test.each([
 test("fuzzing: the decoder stays within its input, and what it accepts survives a round trip", () => {
   const outcomes = new Set<string>();
   forEachInput(
-    (dice) => mutateBytes(dice, [UP_WITH_POLL, bytesOf(`20 40 03 18 00000001 00000000 ${TIMERS}`)]),
+    (random) => mutateBytes(random, [UP_WITH_POLL, bytesOf(`20 40 03 18 00000001 00000000 ${TIMERS}`)]),
     (input) => {
       const [decoded, again] = decodeTwice(input, ({ bytes, at, end }) => decodePacket(bytes.subarray(at, end)));
       assertSame(decoded, again);

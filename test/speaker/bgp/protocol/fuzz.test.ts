@@ -16,10 +16,10 @@ import {
 const VALID = [routerOpen(), KEEPALIVE, ROUTER_UPDATE, ROUTE_REFRESH, wireMessage(3, "0602 03 627965")];
 
 /** Most mutations break the header, so half of the inputs get a valid one. */
-function mutateMessage(dice: FuzzRandom): Uint8Array {
-  if (dice.below(2) === 0) return mutateBytes(dice, VALID);
-  const valid = dice.of(VALID.filter((one) => one !== KEEPALIVE));
-  return wireMessage(valid[18] ?? 0, mutateBytes(dice, [valid.subarray(19)]).toHex());
+function mutateMessage(random: FuzzRandom): Uint8Array {
+  if (random.below(2) === 0) return mutateBytes(random, VALID);
+  const valid = random.of(VALID.filter((one) => one !== KEEPALIVE));
+  return wireMessage(valid[18] ?? 0, mutateBytes(random, [valid.subarray(19)]).toHex());
 }
 
 test("any bytes have the same effect however TCP splits them, and leave a short, printable status", () => {
@@ -45,15 +45,15 @@ test("any bytes have the same effect however TCP splits them, and leave a short,
 });
 
 test("after any events, the status lists what the router has, and an idle session has sent all routes", () => {
-  const dice = new FuzzRandom(SEED);
+  const random = new FuzzRandom(SEED);
   const addresses = manyAddresses(12);
   const session = new SimulatedSession();
   const events = [
-    () => session.setRoutes(addresses.filter(() => dice.below(2) === 0)),
-    () => session.advance(dice.below(4_000)),
-    () => session.receive(dice.of([KEEPALIVE, ROUTER_UPDATE, ROUTE_REFRESH])),
-    () => session.receive(dice.below(10) === 0 ? mutateMessage(dice) : KEEPALIVE),
-    () => dice.below(10) === 0 && session.step({ type: "closed", errorCode: dice.of([undefined, "ETIMEDOUT"]) }),
+    () => session.setRoutes(addresses.filter(() => random.below(2) === 0)),
+    () => session.advance(random.below(4_000)),
+    () => session.receive(random.of([KEEPALIVE, ROUTER_UPDATE, ROUTE_REFRESH])),
+    () => session.receive(random.below(10) === 0 ? mutateMessage(random) : KEEPALIVE),
+    () => random.below(10) === 0 && session.step({ type: "closed", errorCode: random.of([undefined, "ETIMEDOUT"]) }),
     () => session.state.phase === "idle" && session.establish(),
     () => {
       session.isRouterReading = !session.isRouterReading;
@@ -62,7 +62,7 @@ test("after any events, the status lists what the router has, and an idle sessio
   ];
   let establishedSteps = 0;
   for (let run = 0; run < RUNS; run++) {
-    dice.of(events)();
+    random.of(events)();
     const { isEstablished, reason, announced } = session.status;
     assertSame(isEstablished || SESSION_DOWN_REASONS.some((one) => one === reason), true);
     assertSame([...announced].sort(), isEstablished ? [...routesAfter(session.sent)].sort() : []);
