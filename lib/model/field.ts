@@ -64,9 +64,9 @@ export function fieldsJson<F extends Fields>(declared: F, values: Values<F>): Js
 }
 
 /** Copies the declared fields. Absent ones become undefined, so that spreading the copy over older values clears them. */
-export function pickFields<F extends Fields>(declared: F, source: Values<F>): Values<F> {
+export function pickFields<F extends Fields>(declared: F, source: Values<F>): Required<Values<F>> {
   const values: Readonly<Record<string, unknown>> = source;
-  return Object.fromEntries(Object.keys(declared).map((name) => [name, values[name]])) as Values<F>;
+  return Object.fromEntries(Object.keys(declared).map((name) => [name, values[name]])) as Required<Values<F>>;
 }
 
 /** A field whose parsed value is JSON already. */

@@ -26,7 +26,8 @@ export const INHERITED_FIELDS = {
   /** Absent unless the pool uses BGP. */
   bgp: field.optionalObject(BGP_FIELDS),
 };
-export type InheritedSettings = field.Values<typeof INHERITED_FIELDS>;
+/** Even an unset field must be present, as undefined, so that code that forgets to copy one does not compile. */
+export type InheritedSettings = Required<field.Values<typeof INHERITED_FIELDS>>;
 
 /** The two namespace rules are ORed. If neither is set, all namespaces are allowed. */
 const ACCESS_FIELDS = {
@@ -56,8 +57,7 @@ const SETTINGS_FIELDS = {
   sharing: field.withDefault(field.oneOf("SameNamespace", "AcrossNamespaces"), "SameNamespace"),
   ...INHERITED_FIELDS,
 };
-export type PoolSettings = field.Values<typeof SETTINGS_FIELDS>;
-export type Sharing = PoolSettings["sharing"];
+export type PoolSettings = Required<field.Values<typeof SETTINGS_FIELDS>>;
 
 /** Address ranges stay as text here: the controller validates them and reports each problem in the pool's conditions. */
 const SPEC_FIELDS = {
@@ -99,12 +99,12 @@ export interface IPPool extends IPPoolSpec {
   readonly conditions: readonly Condition[];
 }
 
-export function poolSettings(pool: PoolSettings): PoolSettings {
+export function poolSettings(pool: IPPoolSpec): PoolSettings {
   return field.pickFields(SETTINGS_FIELDS, pool);
 }
 
 /** `source` is a pool or a VirtualIP. */
-export function inheritedSettings(source: InheritedSettings): InheritedSettings {
+export function inheritedSettings(source: field.Values<typeof INHERITED_FIELDS>): InheritedSettings {
   return field.pickFields(INHERITED_FIELDS, source);
 }
 

@@ -3,7 +3,7 @@ import { formatMac, parseMac } from "../address/mac.ts";
 import { parseConditions } from "./conditions.ts";
 import { asText, fields, type Json, parseMeta, texts } from "./decode.ts";
 import * as field from "./field.ts";
-import { INHERITED_FIELDS } from "./ip-pool.ts";
+import { INHERITED_FIELDS, type InheritedSettings } from "./ip-pool.ts";
 import { API_VERSION, type Condition, type ObjectMeta } from "./meta.ts";
 
 export type ExternalTrafficPolicy = "Cluster" | "Local";
@@ -84,6 +84,8 @@ export const ALLOCATION_FIELDS = {
 };
 const SPEC_FIELDS = { ...ALLOCATION_FIELDS, ...INHERITED_FIELDS };
 export type VirtualIPSpec = field.Values<typeof SPEC_FIELDS>;
+/** A spec that the controller writes. It replaces the stored one whole, so it must have every inherited field. */
+export type DesiredVipSpec = VirtualIPSpec & InheritedSettings;
 
 const PREVIOUS_HOLDER_FIELDS = {
   node: field.textOrEmpty,

@@ -1,12 +1,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { parsePeerWithStatus } from "../../lib/model/bgp/peer.ts";
-import { fields } from "../../lib/model/decode.ts";
-import { parseIPPool } from "../../lib/model/ip-pool.ts";
+import { fields, type Json } from "../../lib/model/decode.ts";
+import { INHERITED_FIELDS, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { holderJson, parseVirtualIP, usedByText, virtualIPJson } from "../../lib/model/virtual-ip.ts";
 import { peerCases, poolCases, scenarios, virtualIpCases } from "../e2e/crds.cases.ts";
 import {
+  type Crd,
   fullSample,
   pathsRead,
   readCrd,
@@ -21,6 +22,14 @@ const pool = readCrd("ippool.yaml");
 const vip = readCrd("virtualip.yaml");
 const peer = readCrd("bgppeer.yaml");
 const crdOf = (kind: unknown) => [pool, vip, peer].find((crd) => crd.spec.names.kind === kind);
+
+const specFieldsOf = (crd: Crd) => schemaOf(crd).properties?.["spec"]?.properties ?? {};
+
+/** The schema without its descriptions and Kubernetes' extensions, such as CEL rules. */
+function structureOf(schema: Schema | undefined): unknown {
+  const isOmitted = (key: string) => key === "description" || key.startsWith("x-kubernetes-");
+  return JSON.parse(JSON.stringify(schema, (key, value) => (isOmitted(key) ? undefined : value)));
+}
 
 function rulesOf(schema: Schema): readonly string[] {
   const children = [...Object.values(schema.properties ?? {}), ...(schema.items === undefined ? [] : [schema.items])];
@@ -156,22 +165,31 @@ describe("CRDs and model", () => {
     expect(parseVirtualIP(json)?.holder).toEqual(holder);
   });
 
-  test("both CRDs have the same l2 block and the same conditions", () => {
-    const [poolSchema, vipSchema] = [schemaOf(pool), schemaOf(vip)];
-    expect(vipSchema.properties?.["spec"]?.properties?.["l2"]?.properties).toEqual(
-      poolSchema.properties?.["spec"]?.properties?.["l2"]?.properties,
-    );
-    expect(vipSchema.properties?.["status"]?.properties?.["conditions"]).toEqual(
-      poolSchema.properties?.["status"]?.properties?.["conditions"],
+  test("a VirtualIP inherits every field that its spec shares with the pool's, with the same structure", () => {
+    const [poolSpec, vipSpec] = [specFieldsOf(pool), specFieldsOf(vip)];
+    const shared = Object.keys(poolSpec).filter((name) => name in vipSpec);
+    expect(shared.sort()).toEqual(Object.keys(INHERITED_FIELDS).sort());
+    for (const name of shared) expect(structureOf(vipSpec[name])).toEqual(structureOf(poolSpec[name]));
+  });
+
+  test("IPPools and VirtualIPs have the same l2 block and the same conditions", () => {
+    expect(specFieldsOf(vip)["l2"]?.properties).toEqual(specFieldsOf(pool)["l2"]?.properties);
+    expect(schemaOf(vip).properties?.["status"]?.properties?.["conditions"]).toEqual(
+      schemaOf(pool).properties?.["status"]?.properties?.["conditions"],
     );
   });
 
-  test("the BGPPeer's defaults are the same in the schema and the model", () => {
-    const { properties = {} } = schemaOf(peer).properties?.["spec"] ?? {};
-    const defaults = Object.fromEntries(Object.entries(properties).map(([name, field]) => [name, field.default]));
-    const parse = (spec: object) => parsePeerWithStatus({ metadata: { name: "a" }, spec: { ...spec, asn: 1 } });
-    expect(defaults["localASN"]).toBe(64_512);
-    expect(parse(defaults)).toEqual(parse({}));
+  test.each([
+    { crd: pool, kind: "IPPool", parse: parseIPPool },
+    { crd: vip, kind: "VirtualIP", parse: parseVirtualIP },
+    { crd: peer, kind: "BGPPeer", parse: parsePeerWithStatus },
+  ])("the defaults of $kind are the same in the schema and the model", ({ crd, parse }) => {
+    const spec: Schema = { type: "object", properties: specFieldsOf(crd) };
+    const parseSpec = (raw: Json | undefined) => parse({ metadata: { name: "a" }, spec: raw });
+    const withDefaults = parseSpec(fullSample(spec, (schema) => schema.default));
+    const withoutDefaults = parseSpec(fullSample(spec, () => undefined));
+    expect(withDefaults).toBeDefined();
+    expect({ ...withoutDefaults, raw: undefined }).toEqual({ ...withDefaults, raw: undefined });
   });
 
   test("the columns show single values, since kubectl prints only the first item of a list", () => {

@@ -74,17 +74,22 @@ function childPaths(schema: Schema, path: string): readonly string[] {
   return Object.entries(schema.properties).flatMap(([name, child]) => childPaths(child, `${path}.${name}`));
 }
 
-/** An object with every field of the schema in it, one item per list. */
-export function fullSample(schema: Schema): Json {
+/**
+ * An object with every field of the schema in it, one item per list. `sampleDefaulted`, if given, supplies the values of
+ * the fields that have a default.
+ */
+export function fullSample(schema: Schema, sampleDefaulted?: (schema: Schema) => Json | undefined): Json | undefined {
+  if (sampleDefaulted !== undefined && schema.default !== undefined) return sampleDefaulted(schema);
+  const sample = (child: Schema) => fullSample(child, sampleDefaulted);
   switch (schema.type) {
     case "object":
       // Any value is allowed here. A string is enough to see whether the parser reads it.
       if (schema["x-kubernetes-preserve-unknown-fields"] === true) return "text";
       return schema.additionalProperties === undefined
-        ? Object.fromEntries(Object.entries(schema.properties ?? {}).map(([name, child]) => [name, fullSample(child)]))
+        ? Object.fromEntries(Object.entries(schema.properties ?? {}).map(([name, child]) => [name, sample(child)]))
         : { key: "value" };
     case "array":
-      return schema.items === undefined ? [] : [fullSample(schema.items)];
+      return schema.items === undefined ? [] : [sample(schema.items) ?? null];
     case "string":
       return schema.enum?.[0] ?? "text";
     case "integer":

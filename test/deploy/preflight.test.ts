@@ -5,6 +5,7 @@ import { controllerPreflight } from "../../controller/preflight.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { errorFromStatus } from "../../lib/kube/errors.ts";
 import { fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import { INHERITED_FIELDS } from "../../lib/model/ip-pool.ts";
 import { IP_POOL_CRD, VIRTUAL_IP_CRD } from "../../lib/preflight/crds.ts";
 import { type PreflightOptions, speakerPreflight, takeOverProblem } from "../../speaker/lifecycle/preflight.ts";
 import { readCrd, readDocuments, schemaOf, schemaPaths } from "../crds/schema.ts";
@@ -114,9 +115,11 @@ test.each([
   { ...VIRTUAL_IP_CRD, schema: virtualIP },
 ])("the fields required of $kind follow its CRD", ({ fields: required, schema }) => {
   for (const [parent, names] of Object.entries(required)) {
-    // CRDs that are too old for BGP store no pool that uses it, so layer 2 users can keep them. Likewise, only
-    // the optional nftables features need the previous holders.
-    const isOptional = (path: string) => path.includes(".bgp") || path.startsWith("status.holder.previous");
+    // CRDs that are too old for a pool's optional block, such as `bgp`, store no pool that uses it, so other users can
+    // keep them. Likewise, only the optional nftables features need the previous holders.
+    const blocks = Object.keys(INHERITED_FIELDS).filter((name) => name !== "l2");
+    const isOptional = (path: string) =>
+      blocks.some((name) => path.includes(`.${name}`)) || path.startsWith("status.holder.previous");
     const below = schemaPaths(schema).filter((path) => path.startsWith(`${parent}.`) && !isOptional(path));
     expect(new Set(names)).toEqual(new Set(below.map((path) => path.slice(parent.length + 1).split(/\W/)[0])));
   }

@@ -20,6 +20,7 @@
 
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { withoutAggregates } from "../../../lib/model/bgp/rules.ts";
+import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
@@ -269,7 +270,7 @@ function isRejoinRefused(
  */
 function settingsOf(context: PlanContext, name: string): InheritedPoolSettings {
   const pool = findPoolSpace(context.allocations.allocator, name)?.pool ?? context.pools.get(name)?.pool;
-  return { name, l2: pool?.l2 ?? DEFAULT_L2_RULES, bgp: withoutAggregates(pool?.bgp) };
+  return { name, ...inheritedSettings(pool ?? { l2: DEFAULT_L2_RULES }), bgp: withoutAggregates(pool?.bgp) };
 }
 
 /** Whether an address that Berth published for the Service cannot be recovered because it now has another owner. */

@@ -5,7 +5,7 @@
 import { parseIp } from "../../../lib/address/ip.ts";
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Ingress } from "../../../lib/model/service.ts";
-import type { VirtualIPSpec } from "../../../lib/model/virtual-ip.ts";
+import type { DesiredVipSpec } from "../../../lib/model/virtual-ip.ts";
 
 /** The version of an object that a plan was made from. */
 export interface ObjectVersion {
@@ -16,14 +16,14 @@ export interface ObjectVersion {
 
 export type Effect =
   /** If the name already exists, the API server refuses. The controller then reads that object and plans again. */
-  | { readonly type: "create-vip"; readonly name: string; readonly spec: VirtualIPSpec }
+  | { readonly type: "create-vip"; readonly name: string; readonly spec: DesiredVipSpec }
   /**
    * Refused if the object has changed since the plan was made, because two Services' reconciles may write to it at
    * once. An update that removes the Service from the VirtualIP always comes after a `write-service` or
    * `confirm-service`. Those two effects fail if the cached Service is stale, so a stale cache cannot release an
    * address.
    */
-  | (ObjectVersion & { readonly type: "update-vip"; readonly spec: VirtualIPSpec })
+  | (ObjectVersion & { readonly type: "update-vip"; readonly spec: DesiredVipSpec })
   /**
    * Also refused if the object has changed, for example because a node has started to announce the address. Follows a
    * `confirm-service`.

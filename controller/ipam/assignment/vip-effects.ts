@@ -1,5 +1,6 @@
 /** Turns the decisions about one Service into warnings and writes to VirtualIPs. */
 import { formatIp, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -27,8 +28,14 @@ export function planVipWrite(
     case "create": {
       const { ip, pool, inUseBefore } = decision;
       const services = [buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request))];
-      const { l2, bgp } = pool;
-      const spec = { address: formatIp(ip), pool: pool.name, services, l2, bgp, sharingKey, inUseBefore };
+      const spec = {
+        address: formatIp(ip),
+        pool: pool.name,
+        services,
+        sharingKey,
+        inUseBefore,
+        ...inheritedSettings(pool),
+      };
       return [{ type: "create-vip", name: virtualIpName(ip), spec }];
     }
     case "keep":
@@ -142,13 +149,13 @@ function describeOwner(owner: Owner): string {
  * its VirtualIP stays, without Services, so that the address is not allocated again for a while.
  */
 export function planQuarantine(vip: VirtualIP, key: string, context: PlanContext, wallMs: number): readonly Effect[] {
-  if (withoutService(vip, key).services.length > 0) return removeServiceFromVips([vip], key);
+  const spec = withoutService(vip, key);
+  if (spec.services.length > 0) return removeServiceFromVips([vip], key);
   const { name, uid, resourceVersion } = vip.meta;
-  const { address, pool, l2, bgp } = vip;
   const quarantine = createQuarantine(context.allocations, vip, wallMs);
-  const message = `${address} was released before it was announced: it is in use by a host with MAC ${quarantine.mac}`;
+  const message = `${vip.address} was released before it was announced: it is in use by a host with MAC ${quarantine.mac}`;
   return [
-    { type: "update-vip", name, uid, resourceVersion, spec: { address, pool, services: [], l2, bgp, quarantine } },
+    { type: "update-vip", name, uid, resourceVersion, spec: { ...spec, quarantine } },
     { type: "warn", reason: "AddressConflict", message },
   ];
 }

@@ -1,13 +1,11 @@
-/**
- * Builds the spec of a VirtualIP (the custom resource for one allocated address): its pool settings and its list of
- * Services.
- */
+/** Builds the spec of a VirtualIP: the settings that it inherits from its pool, and its list of Services. */
+import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import {
+  type DesiredVipSpec,
   SOURCE_RANGES_MAX,
   type VirtualIP,
   type VirtualIPService,
-  type VirtualIPSpec,
 } from "../../../lib/model/virtual-ip.ts";
 import type { PlanContext } from "../context.ts";
 import { resolvePool } from "../rules/pool-source.ts";
@@ -28,11 +26,8 @@ export function buildServiceEntry(service: Service, renumber: string): VirtualIP
 /**
  * The desired spec, with this Service's entry replaced or appended.
  *
- * Services may share an address only if they have the same sharing key (an annotation). If the Service is alone on its
- * address, `sharingKey` replaces the key in the spec, unless it is undefined. With several Services, the key in the
- * spec stays until all of them have changed to the same new key.
- *
- * `inUseBefore`, which is copied unchanged, means that a Service had the address before this VirtualIP was created.
+ * If the Service is alone on its address, `sharingKey` replaces the key in the spec, unless it is undefined. With
+ * several Services, the key in the spec stays until all of them have changed to the same new key.
  */
 export function buildVipSpec(
   vip: VirtualIP,
@@ -40,24 +35,23 @@ export function buildVipSpec(
   entry: VirtualIPService,
   sharingKey: string | undefined,
   context: PlanContext,
-): VirtualIPSpec {
-  // The pool that the address now belongs to, and its rules for announcing it (`l2` and `bgp`).
-  const { name, l2, bgp } = resolvePool(vip, service, context.allocations);
+): DesiredVipSpec {
+  const pool = resolvePool(vip, service, context.allocations);
   const index = vip.services.findIndex((other) => serviceKey(other) === serviceKey(entry));
   const services = index < 0 ? [...vip.services, entry] : vip.services.with(index, entry);
   const keyIfShared = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey ?? "", vip);
   const key = services.length === 1 ? (sharingKey ?? vip.sharingKey) : keyIfShared;
-  return { address: vip.address, pool: name, services, l2, bgp, sharingKey: key, inUseBefore: vip.inUseBefore };
+  const { address, inUseBefore } = vip;
+  return { address, pool: pool.name, services, sharingKey: key, inUseBefore, ...inheritedSettings(pool) };
 }
 
 /**
  * The spec with one Service removed. Removing the last one releases the address: its node stops announcing it, and the
  * object is then deleted.
  */
-export function withoutService(vip: VirtualIP, key: string): VirtualIPSpec {
+export function withoutService(vip: VirtualIP, key: string): DesiredVipSpec {
   const services = vip.services.filter((other) => serviceKey(other) !== key);
-  const { address, pool, l2, bgp, sharingKey, inUseBefore } = vip;
-  return services.length === 0
-    ? { address, pool, services, l2, bgp }
-    : { address, pool, services, l2, bgp, sharingKey, inUseBefore };
+  const { address, pool, sharingKey, inUseBefore } = vip;
+  const spec = { address, pool, services, ...inheritedSettings(vip) };
+  return services.length === 0 ? spec : { ...spec, sharingKey, inUseBefore };
 }

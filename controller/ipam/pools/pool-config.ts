@@ -2,9 +2,7 @@
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { checkUsableRange, formatRange, type IpRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseRanges } from "../../../lib/address/user-input.ts";
-import type { BgpRules } from "../../../lib/model/bgp/rules.ts";
-import type { IPPoolSpec, PoolAccess, Sharing } from "../../../lib/model/ip-pool.ts";
-import type { L2Rules } from "../../../lib/model/selector.ts";
+import { type IPPoolSpec, type PoolSettings, poolSettings } from "../../../lib/model/ip-pool.ts";
 import { checkRoutes } from "./bgp-routes.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
@@ -14,21 +12,8 @@ export interface AddressSets {
   readonly 6: IntervalSet;
 }
 
-export interface PoolConfig {
+export interface PoolConfig extends PoolSettings {
   readonly name: string;
-  readonly autoAssign: boolean;
-  /** The order in which pools are tried for allocation: lower values first, and undefined last. */
-  readonly priority: number | undefined;
-  /** Which namespaces and Services may use the pool. */
-  readonly access: PoolAccess;
-  /** The most addresses that one namespace may have. Undefined means no limit. */
-  readonly quota: number | undefined;
-  /** Whether Services in different namespaces may share an address. */
-  readonly sharing: Sharing;
-  /** On which nodes and interfaces the addresses are announced. */
-  readonly l2: L2Rules;
-  /** To which routers the addresses are announced. Absent unless the pool uses BGP. */
-  readonly bgp?: BgpRules | undefined;
   /** `spec.addresses` without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
   /**
@@ -132,11 +117,12 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
   const allocatable = { 4: removeAll(afterExclusions[4], buggy), 6: withoutAnycastAddresses(afterExclusions[6]) };
   const isEmpty = size(allocatable[4]) + size(allocatable[6]) === 0n;
   if (isEmpty) problems.push(...emptyPoolProblems(afterExclusions));
-  const { autoAssign, priority, access, quota, sharing, l2, bgp } = pool;
-  const text = ranges.map(formatRange).join(",");
   return {
     config: {
-      ...{ name, autoAssign, priority, access, quota, sharing, l2, bgp, allocatable, text },
+      name,
+      ...poolSettings(pool),
+      allocatable,
+      text: ranges.map(formatRange).join(","),
       // For an empty pool, the Empty problem already says this.
       omittedDescriptions: isEmpty ? [] : describeAnycastAddresses(afterExclusions[6]),
     },

@@ -1,6 +1,6 @@
 /** Decides which pool an existing VirtualIP belongs to, and so which L2 and BGP rules it gets. */
-import { type BgpRules, withoutAggregates } from "../../../lib/model/bgp/rules.ts";
-import type { L2Rules } from "../../../lib/model/selector.ts";
+import { withoutAggregates } from "../../../lib/model/bgp/rules.ts";
+import { type InheritedSettings, inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -11,10 +11,8 @@ import { hasAddress, type Pools } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "./pool-rules.ts";
 
 /** The settings that a VirtualIP copies from its pool. */
-export interface InheritedPoolSettings {
+export interface InheritedPoolSettings extends InheritedSettings {
   readonly name: string;
-  readonly l2: L2Rules;
-  readonly bgp?: BgpRules | undefined;
 }
 
 /**
@@ -32,14 +30,14 @@ export function resolvePool(vip: VirtualIP, service: Service, allocations: Alloc
   const { allocator } = allocations;
   const currentPool = findPoolSpace(allocator, vip.pool)?.pool;
   const ip = ipOfVipName(vip.meta.name);
-  const lastKnown = { name: vip.pool, l2: vip.l2, bgp: vip.bgp };
+  const lastKnown = { name: vip.pool, ...inheritedSettings(vip) };
   if (ip === undefined) return lastKnown;
   if (currentPool !== undefined && !currentPool.deleting && hasAddress(currentPool, ip)) return currentPool;
   const isRequested = isPoolRequestedByAny(allocations, vip.pool, service, vip.services.map(serviceKey));
   const containingPool = isRequested ? undefined : poolOf(allocator, ip);
   if (containingPool !== undefined && !containingPool.deleting) return containingPool;
-  const { name, l2, bgp } = currentPool ?? lastKnown;
-  return { name, l2, bgp: withoutAggregates(bgp) };
+  const pool = currentPool ?? lastKnown;
+  return { name: pool.name, ...inheritedSettings(pool), bgp: withoutAggregates(pool.bgp) };
 }
 
 /** Whether the next reconcile of one of its Services will move the VirtualIP to another pool. */

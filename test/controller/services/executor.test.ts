@@ -5,6 +5,7 @@ import type { Observation } from "../../../controller/cluster/cluster-state.ts";
 import { deleteVip } from "../../../controller/cluster/writes.ts";
 import type { Effect } from "../../../controller/ipam/assignment/effects.ts";
 import { type ExecutorDeps, executePlan } from "../../../controller/services/executor.ts";
+import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
@@ -16,7 +17,7 @@ const spec = {
   address: NAME,
   pool: "first",
   services: [{ namespace: "default", name: "a", uid: "u", externalTrafficPolicy: "Cluster", ports: [] }],
-  l2: { interfaces: [], nodeSelector: undefined, preferred: [] },
+  ...inheritedSettings({ l2: { interfaces: [], preferred: [] } }),
 } as const;
 
 function build() {
