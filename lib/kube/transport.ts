@@ -3,6 +3,8 @@
  * add 17 MiB of resident memory (8 MiB of it anonymous), and 20% to the controller's CPU time with 3,000 Services.
  * HTTP/2 is avoided because all requests would share one connection: if it stalled, the watches and the renewals of the
  * program's Lease would fail together.
+ *
+ * Connections are reused, so with several API servers, a process stays with one until its connections break.
  */
 import {
   type Agent,

@@ -8,7 +8,10 @@ import { parseCidr } from "../address/range.ts";
 import { memoize } from "../runtime/memoize.ts";
 import { asObject, asText, fields, items, type Json, parseJson, texts } from "./decode.ts";
 
-/** At most this many interfaces per Lease are written or read. A node announces on only a few. */
+/**
+ * At most this many interfaces per Lease are written or read. Unassigned SR-IOV functions count too. A node announces
+ * on only a few.
+ */
 export const INTERFACES_MAX = 64;
 /**
  * The most addresses published per interface, which limits them to about 3 KB of the annotation. If there are more, the
