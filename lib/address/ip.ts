@@ -92,7 +92,7 @@ export function compareIps(left: Ip, right: Ip): number {
   return left.value < right.value ? -1 : left.value > right.value ? 1 : 0;
 }
 
-export interface AddressBlock {
+interface AddressBlock {
   readonly family: Family;
   readonly first: bigint;
   readonly last: bigint;

@@ -43,7 +43,7 @@ const requestDuration = histogram("berth_api_request_seconds", "Duration of API 
 type Verb = "get" | "create" | "replace" | "patch" | "delete";
 const METHOD = { get: "GET", create: "POST", replace: "PUT", patch: "PATCH", delete: "DELETE" } as const;
 
-export interface KubeApiOptions {
+interface KubeApiOptions {
   readonly config: KubeConfig;
   /** For example `berth-speaker/0.1.0`. The API server derives the field manager from the part before the slash. */
   readonly userAgent: string;

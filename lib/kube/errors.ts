@@ -2,7 +2,7 @@
 import { asInteger, asText, fields, type Json } from "../model/decode.ts";
 import { BerthError, type ErrorCode } from "../runtime/errors.ts";
 
-export interface KubeErrorDetails {
+interface KubeErrorDetails {
   /** The HTTP status, or the code of a Status object received as a watch event. Undefined if there was no response. */
   readonly status?: number;
   /** Status.reason, such as "AlreadyExists", "Expired" or "Invalid". Empty if there was none. */

@@ -11,7 +11,7 @@ import { loadAll as parseYamlDocuments } from "js-yaml";
 import { asText, fields, items, type Json } from "../model/decode.ts";
 import { BerthError } from "../runtime/errors.ts";
 
-export interface KubeConfigOptions {
+interface KubeConfigOptions {
   /** Overrides the kubeconfig's current context. */
   readonly context?: string | undefined;
   /**

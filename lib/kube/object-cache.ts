@@ -13,7 +13,7 @@ interface Entry<T> {
   readonly version: string;
 }
 
-export interface CacheChange {
+interface CacheChange {
   /** The keys that were added, changed or deleted, sorted and without duplicates. */
   readonly changed: readonly string[];
   /** The keys of objects that could not be parsed ("" for an object without a name). */

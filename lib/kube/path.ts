@@ -1,7 +1,7 @@
 import { speakerLeaseName } from "../model/speaker-lease.ts";
 
 /** The optional parts of a Kubernetes API path (API concepts, "Resource URIs"). Each is URL-encoded. */
-export interface PathParts {
+interface PathParts {
   /** Left out for cluster-scoped resources and for lists over all namespaces. */
   readonly namespace?: string;
   readonly name?: string;

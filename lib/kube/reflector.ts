@@ -30,7 +30,7 @@ import type {
 } from "./reflector-types.ts";
 import { indicatesEtcdRestore } from "./resource-version.ts";
 
-export const DEFAULT_PAGE_SIZE = 500;
+const DEFAULT_PAGE_SIZE = 500;
 /**
  * When a response exceeds the transport's size limit, the page size is divided by this and the list restarts. That
  * eventually succeeds, because no single object is large enough to exceed the limit.
@@ -47,8 +47,8 @@ export const LIST_TIMEOUT_MS = 30_000;
  * connection, so the retry gets a different one. The shorter timeout applies only if the last list took less than
  * FAST_LIST_MS. Otherwise lists from a merely slow server would time out, and it would have to serve each one twice.
  */
-export const STALE_RELIST_TIMEOUT_MS = 10_000;
-export const FAST_LIST_MS = 5_000;
+const STALE_RELIST_TIMEOUT_MS = 10_000;
+const FAST_LIST_MS = 5_000;
 const BACKOFF: Backoff = { minMs: 100, maxMs: 30_000 };
 /**
  * A watch that receives nothing for this long may be on a half-open connection. Bookmarks normally arrive about once a

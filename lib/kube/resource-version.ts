@@ -3,7 +3,7 @@
  * type. The API guarantees this since Kubernetes 1.35 (KEP-5504). Earlier releases behave the same way, because they
  * store objects in etcd. The versions are kept as strings because they can exceed the precision of a double.
  */
-export type ResourceVersionOrder = "lower" | "equal" | "higher" | "unknown";
+type ResourceVersionOrder = "lower" | "equal" | "higher" | "unknown";
 
 const DECIMAL = /^(0|[1-9]\d*)$/;
 

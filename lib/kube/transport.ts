@@ -36,12 +36,12 @@ const MAX_CONNECTIONS = 272;
  * one page of a list contains hundreds. Parsing such a page would run the process out of memory, and it would crash on
  * the same page after each restart.
  */
-export const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
 /** The server verification settings and the client certificate. */
 export type TlsMaterial = Pick<ConnectionOptions, "ca" | "cert" | "key" | "servername" | "rejectUnauthorized">;
 
-export interface HttpRequest {
+interface HttpRequest {
   readonly method: string;
   /** Includes the query string. */
   readonly path: string;
@@ -56,7 +56,7 @@ export interface HttpResponse {
 }
 
 /** A stream calls either `onErrorResponse`, or `onChunk` for each chunk of a 200 response followed by one `onEnd`. */
-export interface StreamHandlers {
+interface StreamHandlers {
   readonly onErrorResponse: (fullResponse: HttpResponse) => void;
   readonly onChunk: (chunk: Buffer) => void;
   /** `error` is undefined if the server ended the stream normally. */

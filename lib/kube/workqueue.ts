@@ -13,15 +13,15 @@ import { type Backoff, jitteredBackoffMs } from "../rate/backoff.ts";
  * The first retry is quick, because most failures are conflicts. Later retries are slow, because a persistent failure
  * needs a user to act.
  */
-export const DEFAULT_BACKOFF: Backoff = { minMs: 20, maxMs: 30_000 };
+const DEFAULT_BACKOFF: Backoff = { minMs: 20, maxMs: 30_000 };
 
-export interface DequeuedKey {
+interface DequeuedKey {
   readonly key: string;
   /** How long the key waited after it was due. */
   readonly waitedMs: number;
 }
 
-export interface QueueSnapshot {
+interface QueueSnapshot {
   readonly waiting: readonly string[];
   readonly processing: readonly string[];
   readonly delayed: readonly (readonly [key: string, atMs: number])[];

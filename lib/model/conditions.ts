@@ -6,7 +6,7 @@ import { asInteger, asText, fields, items, type Json } from "./decode.ts";
 import type { Condition } from "./meta.ts";
 import { MESSAGE_MAX_BYTES, truncateToBytes } from "./text.ts";
 
-export type ConditionStatus = Condition["status"];
+type ConditionStatus = Condition["status"];
 
 /** A condition that should be set. The transition time and observed generation are added when it is written. */
 export interface DesiredCondition {

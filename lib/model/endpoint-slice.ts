@@ -25,7 +25,7 @@ export interface EndpointSlice {
   readonly isPlaceholder: boolean;
 }
 
-export interface Endpoint {
+interface Endpoint {
   /** "" when the endpoint is not on a cluster node. */
   readonly nodeName: string;
   /** Defaults to true: the API documentation of EndpointConditions says to treat an unknown state as ready. */

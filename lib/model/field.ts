@@ -26,7 +26,7 @@ export interface Field<T> {
 }
 
 /** The fields of an object, in the order in which they are serialised. */
-export type Fields = Readonly<Record<string, Field<unknown>>>;
+type Fields = Readonly<Record<string, Field<unknown>>>;
 
 type ValueOf<F> = F extends Field<infer T> ? T : never;
 

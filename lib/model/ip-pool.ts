@@ -29,15 +29,16 @@ export const INHERITED_FIELDS = {
 /** Even an unset field must be present, as undefined, so that code that forgets to copy one does not compile. */
 export type InheritedSettings = Required<field.Values<typeof INHERITED_FIELDS>>;
 
-/** The two namespace rules are ORed. If neither is set, all namespaces are allowed. */
+/**
+ * Which Services may get addresses from a pool. The two namespace rules are ORed. If neither is set, all namespaces are
+ * allowed.
+ */
 const ACCESS_FIELDS = {
   namespaces: field.plain(trimmedTexts),
   namespaceSelector: optionalSelector,
   /** ANDed with the namespace rules. */
   serviceSelector: optionalSelector,
 };
-/** Which Services may get addresses from a pool. */
-export type PoolAccess = field.Values<typeof ACCESS_FIELDS>;
 
 const positiveInteger = field.plain((raw) => {
   const value = asInteger(raw);
@@ -146,7 +147,7 @@ function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
 }
 
 /** A part of a valid spec that probably does not do what its author meant. */
-export interface SpecWarning {
+interface SpecWarning {
   readonly reason: "NullBlock" | "InterfaceRegex";
   readonly message: string;
 }

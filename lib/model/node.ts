@@ -5,7 +5,7 @@ import type { Labels, ObjectMeta } from "./meta.ts";
 /** Marks a Node that load balancers should not use (KEP-1143). Installers set it on control plane nodes. */
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 /** Set by an administrator on a node that is shut down and will not come back by itself (KEP-2268). */
-export const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
+const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
 /** Set by Cilium's operator while the node's agent is not ready. The node's forwarding rules are then not updated. */
 export const AGENT_NOT_READY_TAINT = "node.cilium.io/agent-not-ready";
 

@@ -3,8 +3,8 @@ import { asInteger, asText, fields, items, type Json, parseMeta, textMap, texts 
 import { type Condition, FIELD_MANAGER, type Labels, type ObjectMeta, type PortProtocol } from "./meta.ts";
 import type { ExternalTrafficPolicy } from "./virtual-ip.ts";
 
-export type IpFamily = "IPv4" | "IPv6";
-export type IpFamilyPolicy = "SingleStack" | "PreferDualStack" | "RequireDualStack";
+type IpFamily = "IPv4" | "IPv6";
+type IpFamilyPolicy = "SingleStack" | "PreferDualStack" | "RequireDualStack";
 
 export interface ServicePort {
   readonly name: string;
@@ -24,7 +24,7 @@ export interface Ingress {
 }
 
 /** core/v1 PortStatus. */
-export interface IngressPort {
+interface IngressPort {
   readonly port: number;
   readonly protocol: string;
   /** "" when absent. */

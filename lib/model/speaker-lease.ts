@@ -40,28 +40,28 @@ export const LEASE_EXPIRY_MS = 10_000;
 /** The node's network interfaces (`SpeakerNodeInfo.interfaces`), as JSON. */
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
 /** Whether kube-proxy is ready on the node: "true" or "false". Older speakers omit it, which means true. */
-export const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";
+const PROXY_READY_ANNOTATION = "berth.dev/proxy-ready";
 /** See `SpeakerNodeInfo.proxyUnseenBy`. Older speakers omit it. */
-export const PROXY_UNSEEN_ANNOTATION = "berth.dev/proxy-unseen-by";
+const PROXY_UNSEEN_ANNOTATION = "berth.dev/proxy-unseen-by";
 /** A JSON list of the virtual IPs for which the node's kernel replies by itself. Absent means none. */
-export const KERNEL_ANSWERS_ANNOTATION = "berth.dev/kernel-answers";
+const KERNEL_ANSWERS_ANNOTATION = "berth.dev/kernel-answers";
 /** A JSON list of the interfaces whose gateway has stopped replying. Absent means none. */
-export const UPLINK_LOST_ANNOTATION = "berth.dev/uplink-lost";
+const UPLINK_LOST_ANNOTATION = "berth.dev/uplink-lost";
 /**
  * A JSON object that maps each interface to the name of its L2 segment. The segment of an unlisted interface is
  * unknown.
  */
-export const SEGMENTS_ANNOTATION = "berth.dev/segments";
+const SEGMENTS_ANNOTATION = "berth.dev/segments";
 /**
  * A JSON object that says for each interface whether other hosts reply to the speaker's probes on it. Nothing is known
  * about an unlisted interface. Older speakers neither write nor remove the annotation, so it goes stale after a
  * downgrade. A change is costly: every node recomputes which nodes should announce each address.
  */
-export const CONNECTIVITY_ANNOTATION = "berth.dev/hearing";
+const CONNECTIVITY_ANNOTATION = "berth.dev/hearing";
 /** A JSON object; see ForeignHosts. Older speakers omit it, which means that no foreign host was found. */
 export const FOREIGN_HOSTS_ANNOTATION = "berth.dev/foreign-hosts";
 /** `SpeakerNodeInfo.announcesDespiteExcludeLabel` as "true" or "false". Older speakers omit it, which means false. */
-export const ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION = "berth.dev/answers-excluded";
+const ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION = "berth.dev/answers-excluded";
 /** This and the next two annotations store the SpeakerLease fields `leaving`, `nextInstance` and `previousInstance`. */
 export const LEAVING_ANNOTATION = "berth.dev/leaving";
 export const NEXT_INSTANCE_ANNOTATION = "berth.dev/next-instance";
@@ -85,7 +85,7 @@ const KERNEL_ANSWERS_MAX = 1_000;
 export const FOREIGN_HOSTS_MAX = 256;
 
 /** Unallocated addresses that are in use by foreign hosts, with the MACs of those hosts. */
-export interface ForeignHosts {
+interface ForeignHosts {
   /**
    * The instance ID of the speaker process that found them. If the Lease now names another process, the entries are
    * stale, because nothing probes them any more.

@@ -92,7 +92,7 @@ const PREVIOUS_HOLDER_FIELDS = {
   /** When forwarding to the node ends, by that node's own clock, in RFC 3339 format. */
   until: field.textOrEmpty,
 };
-export type PreviousHolder = field.Values<typeof PREVIOUS_HOLDER_FIELDS>;
+type PreviousHolder = field.Values<typeof PREVIOUS_HOLDER_FIELDS>;
 
 /** `node` and `epoch` are required, because the compare-and-set depends on both. */
 export const HOLDER_FIELDS = {

@@ -10,7 +10,7 @@ import { API_VERSION } from "../model/meta.ts";
 import { L2_FIELDS } from "../model/selector.ts";
 import { ALLOCATION_FIELDS, HOLDER_FIELDS } from "../model/virtual-ip.ts";
 
-export interface RequiredCrd {
+interface RequiredCrd {
   readonly kind: string;
   readonly plural: string;
   /** Field names by the dotted path of their parent. */

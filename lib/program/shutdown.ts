@@ -2,10 +2,10 @@
 import { BerthError } from "../runtime/errors.ts";
 import type { Logger } from "../runtime/log.ts";
 
-export type ShutdownSignal = "SIGTERM" | "SIGINT";
+type ShutdownSignal = "SIGTERM" | "SIGINT";
 
 /** The part of `process` that is used here. Tests supply a fake. */
-export interface ProcessLike {
+interface ProcessLike {
   on(signal: ShutdownSignal, listener: (signal: ShutdownSignal) => void): unknown;
   exit(code: number): void;
 }

@@ -21,7 +21,7 @@ export interface ProgramLogger extends Logger {
 }
 
 /** The destination of log lines. Defaults to standard output, and tests supply their own. */
-export interface LogSink {
+interface LogSink {
   write(line: string): void;
 }
 

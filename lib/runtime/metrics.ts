@@ -7,27 +7,27 @@
 import { Counter as PromCounter, Gauge as PromGauge, Histogram as PromHistogram, Registry } from "prom-client";
 import { BerthError } from "./errors.ts";
 
-export type LabelValues<L extends string> = Readonly<Record<L, string>>;
+type LabelValues<L extends string> = Readonly<Record<L, string>>;
 
 /** These three types narrow prom-client's, so that a missing or misspelt label is a type error. */
-export interface Counter<L extends string = never> {
+interface Counter<L extends string = never> {
   inc(labels: LabelValues<L>, by?: number): void;
   /** Removes one series, for example that of a BGP session that no longer exists. */
   remove(labels: LabelValues<L>): void;
 }
 
-export interface Gauge<L extends string = never> {
+interface Gauge<L extends string = never> {
   set(labels: LabelValues<L>, value: number): void;
   /** Removes one series, for example that of an interface that no longer exists. */
   remove(labels: LabelValues<L>): void;
 }
 
-export interface Histogram<L extends string = never> {
+interface Histogram<L extends string = never> {
   observe(labels: LabelValues<L>, value: number): void;
 }
 
 /** Covers everything from a local cache hit to a request that timed out. */
-export const DEFAULT_BUCKETS_SECONDS: readonly number[] = [
+const DEFAULT_BUCKETS_SECONDS: readonly number[] = [
   0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ];
 

@@ -43,7 +43,6 @@ const CONNECTED_NODE_FIELDS = {
   /** See `BgpReport.selectors`. */
   selectors: field.plain((raw) => (raw ? texts(raw) : undefined)),
 };
-export type ConnectedNode = field.Values<typeof CONNECTED_NODE_FIELDS>;
 
 const RESET_TURN_FIELDS = {
   node: field.textOrEmpty,

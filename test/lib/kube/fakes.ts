@@ -5,7 +5,7 @@ import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
 
-export interface Call {
+interface Call {
   readonly verb: "get" | "create" | "replace" | "patch" | "delete";
   readonly path: string;
   readonly body: Json | undefined;
@@ -15,7 +15,7 @@ export interface Call {
   refuse(error: BerthError): Promise<void>;
 }
 
-export interface OpenedWatch {
+interface OpenedWatch {
   readonly path: string;
   readonly query: Readonly<Record<string, string>>;
   readonly handlers: WatchHandlers;
