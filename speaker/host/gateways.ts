@@ -14,10 +14,10 @@ const LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 /** The default gateway of each interface, in both IP families. If there are several, the first is used. */
 export function gatewaysByInterface({ ipv4, ipv6 }: RouteTable): ReadonlyMap<string, Gateway> {
   const gateways = new Map<string, Gateway>();
-  for (const { interface: name, gateway } of ipv4.filter(isDefaultViaGateway)) {
+  for (const { interface: name, gateway } of ipv4.filter(hasDefaultGateway)) {
     if (!gateways.has(name)) gateways.set(name, { address4: formatIp(gateway), linkLocal: "" });
   }
-  for (const { interface: name, gateway } of ipv6.filter(isDefaultViaGateway)) {
+  for (const { interface: name, gateway } of ipv6.filter(hasDefaultGateway)) {
     const before = gateways.get(name);
     const linkLocal = formatIp(gateway);
     // The speaker sends its NDP probes from a link-local address, so the gateway's address must be link-local too.
@@ -32,7 +32,7 @@ export function gatewaysByInterface({ ipv4, ipv6 }: RouteTable): ReadonlyMap<str
  * the zone.
  */
 export function listDefaultGateways({ ipv4, ipv6 }: RouteTable): readonly string[] {
-  const routes = (ipv4.some(isDefaultViaGateway) ? ipv4 : ipv6).filter(isDefaultViaGateway);
+  const routes = (ipv4.some(hasDefaultGateway) ? ipv4 : ipv6).filter(hasDefaultGateway);
   const addresses = routes.map(({ interface: name, gateway }) =>
     LINK_LOCAL.test(formatIp(gateway)) ? `${formatIp(gateway)}%${name}` : formatIp(gateway),
   );
@@ -44,7 +44,7 @@ export function listDefaultGateways({ ipv4, ipv6 }: RouteTable): readonly string
  * Addresses that no IPPool could contain, such as link-local ones, are left out.
  */
 export function withGateways(links: readonly Link[], { ipv4, ipv6 }: RouteTable): readonly Link[] {
-  const routes = [...ipv4, ...ipv6].filter((route) => isDefaultViaGateway(route) && checkUsable(route.gateway).ok);
+  const routes = [...ipv4, ...ipv6].filter((route) => hasDefaultGateway(route) && checkUsable(route.gateway).ok);
   return links.map((link) => {
     const ownRoutes = routes.filter((route) => route.interface === link.name);
     const gateways = new Set(ownRoutes.map(({ gateway }) => formatIp(gateway)));
@@ -52,6 +52,17 @@ export function withGateways(links: readonly Link[], { ipv4, ipv6 }: RouteTable)
   });
 }
 
-function isDefaultViaGateway(route: Route): boolean {
+/** The interfaces with an IPv4 default route through any router, and then those with a link-local IPv6 gateway. */
+export function defaultRouteInterfaces(routes: RouteTable): readonly string[] {
+  const ipv4 = routes.ipv4.filter(isDefaultViaRouter).map((route) => route.interface);
+  return [...new Set([...ipv4, ...gatewaysByInterface(routes).keys()])];
+}
+
+/** /proc/net/route lists the IPv6 next hop of an IPv4 route (RFC 8950) as 0.0.0.0, which is not a gateway's address. */
+function hasDefaultGateway(route: Route): boolean {
+  return isDefaultViaRouter(route) && route.gateway.value !== 0n;
+}
+
+function isDefaultViaRouter(route: Route): boolean {
   return isDefaultRoute(route) && route.isUp && route.usesGateway;
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
-import { gatewaysByInterface } from "../../host/gateways.ts";
+import { defaultRouteInterfaces } from "../../host/gateways.ts";
 import { readRouteTable } from "../../host/proc-files.ts";
 import { kernelSourceAddress } from "../../sockets/udp.ts";
 import type { SessionConfig } from "../engine.ts";
@@ -96,7 +96,7 @@ export class SessionAddresses {
       addresses: this.#addresses,
       internalIps: (this.#options.internalIps?.() ?? []).map(parseIp).flatMap((ip) => (ip.ok ? [ip.value] : [])),
       inUse: this.#inUse,
-      defaultInterfaces: isLoopback(address) ? [...gatewaysByInterface(readRouteTable()).keys()] : [],
+      defaultInterfaces: isLoopback(address) ? defaultRouteInterfaces(readRouteTable()) : [],
     };
   }
 }

@@ -1,6 +1,11 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseInterfaces, serializeInterfaces } from "../../../lib/model/speaker-interface.ts";
-import { gatewaysByInterface, listDefaultGateways, withGateways } from "../../../speaker/host/gateways.ts";
+import {
+  defaultRouteInterfaces,
+  gatewaysByInterface,
+  listDefaultGateways,
+  withGateways,
+} from "../../../speaker/host/gateways.ts";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { routeTable } from "./proc-routes.ts";
 
@@ -43,4 +48,11 @@ test("the routes 0.0.0.0/1 and ::/1, which VPN clients add, are not default rout
   expect(Object.fromEntries(gatewaysByInterface(routes))).toEqual({ eth0: { address4: "10.0.0.1", linkLocal: "" } });
   expect(listDefaultGateways(routes)).toEqual(["10.0.0.1"]);
   expect(listDefaultGateways(routeTable(halves))).toEqual([]);
+});
+
+test("an IPv4 default route with an IPv6 next hop, which the kernel lists as 0.0.0.0, has no IPv4 gateway", () => {
+  const routes = routeTable(["eth0 0.0.0.0/0 via 0.0.0.0", "eth1 0.0.0.0/0 via 0.0.0.0", "eth1 ::/0 via fe80::1"]);
+  expect(Object.fromEntries(gatewaysByInterface(routes))).toEqual({ eth1: { address4: "", linkLocal: "fe80::1" } });
+  expect(listDefaultGateways(routes)).toEqual(["fe80::1%eth1"]);
+  expect(defaultRouteInterfaces(routes)).toEqual(["eth0", "eth1"]);
 });
