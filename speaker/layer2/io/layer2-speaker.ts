@@ -2,6 +2,7 @@
  * The shell of the layer 2 main loop. It takes the inputs from the watches, the heartbeat and the worker, and executes
  * the effects that the loop returns.
  */
+
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { nextPreviousHolders } from "../../../lib/model/virtual-ip.ts";
@@ -12,6 +13,7 @@ import type { Scheduler } from "../../../lib/runtime/scheduler.ts";
 import { estimateWallClocks } from "../../lease/peer-leases.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Effect } from "../election/types.ts";
+import { initialSpeakerState } from "../node/initial-state.ts";
 import { announcedVipNames, type SpeakerEffect, type SpeakerInput, type SpeakerState } from "../node/state.ts";
 import { announceHeldAddressesOnce } from "../node/table.ts";
 import type { FromWorker, ToWorker } from "../worker/messages.ts";
@@ -101,10 +103,13 @@ export class Layer2Speaker {
     this.#events = new EventWriter({ api, clock, log, instance: podName || node, limiter: this.#otherLimiter });
     const kubeletLeases = new KubeletLeaseReader(api, log, (input) => this.post(input));
     this.#runner = new Runner({
-      node: options.node,
-      instance: options.instance,
-      announcesDespiteExcludeLabel: options.announcesDespiteExcludeLabel,
-      clock: options.clock,
+      initialState: initialSpeakerState(
+        node,
+        options.instance,
+        clock.monotonicMs(),
+        options.announcesDespiteExcludeLabel,
+      ),
+      clock,
       ...(options.scheduler === undefined ? {} : { scheduler: options.scheduler }),
       onStep: (state) => this.#afterStep(state),
       executors: {

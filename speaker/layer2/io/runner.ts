@@ -4,7 +4,6 @@
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import { type Scheduler, systemScheduler, WakeTimer } from "../../../lib/runtime/scheduler.ts";
-import { initialSpeakerState } from "../node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../node/state.ts";
 import { stepSpeaker } from "../node/step.ts";
 
@@ -14,14 +13,7 @@ type Executors = {
 };
 
 interface RunnerOptions {
-  readonly node: string;
-  /** The ID of this speaker process. */
-  readonly instance: string;
-  /**
-   * Whether this node may announce addresses as a last resort while it has the exclude-from-external-load-balancers
-   * label.
-   */
-  readonly announcesDespiteExcludeLabel: boolean;
+  readonly initialState: SpeakerState;
   readonly clock: Clock;
   readonly executors: Executors;
   /** Called after each step. */
@@ -39,8 +31,7 @@ export class Runner {
 
   constructor(options: RunnerOptions) {
     this.#options = options;
-    const { node, instance, clock, announcesDespiteExcludeLabel } = options;
-    this.#state = initialSpeakerState(node, instance, clock.monotonicMs(), announcesDespiteExcludeLabel);
+    this.#state = options.initialState;
     this.#timer = new WakeTimer(options.scheduler ?? systemScheduler, () => this.post({ type: "tick" }));
   }
 
