@@ -1,4 +1,5 @@
 /** Works out whether each address is announced and each Service has an address, and if not, why. */
+
 import { announcementMode, selectsPeer, usesBgp, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
@@ -6,6 +7,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
+import { poolNamedInMessage } from "../ipam/assignment/problems.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
@@ -113,7 +115,7 @@ export function diagnoseService(service: Service, classLess: boolean, causes: Cl
   if (condition !== undefined) {
     const { reason, message } = condition;
     if (reason === "Assigned") return undefined;
-    const invalidPool = reason === "PoolNotReady" ? /^IPPool "([^"]+)"/.exec(message)?.[1] : undefined;
+    const invalidPool = reason === "PoolNotReady" ? poolNamedInMessage(message) : undefined;
     return diagnosis(reason, causes.pools.get(invalidPool ?? "") ?? message);
   }
   if (service.ingress.length > 0) return undefined;

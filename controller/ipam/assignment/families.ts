@@ -1,5 +1,5 @@
 /** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
-import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
+import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
@@ -21,7 +21,6 @@ import {
   isDeleting,
   satisfiesRequest,
 } from "./current-address.ts";
-import { keepFamiliesTogether } from "./keep-together.ts";
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type Problem } from "./problems.ts";
 import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
@@ -46,6 +45,35 @@ export function decideFamilies(
     withConflictProblem(context, service, withRenumberPending(service, decision, request), request.sharingKey),
   );
   return mustWithholdAll(service, decisions) ? withholdAll(decisions) : decisions;
+}
+
+/**
+ * If a requested address is unavailable, the Service keeps its current address in the other family too. Otherwise the
+ * Service would give up one address without getting the pair that the user asked for.
+ *
+ * There is one exception. The current address is still replaced if Berth must quarantine it.
+ */
+function keepFamiliesTogether(
+  context: PlanContext,
+  service: Service,
+  request: AddressRequest,
+  decisions: readonly FamilyDecision[],
+): readonly FamilyDecision[] {
+  const unmet = decisions.find(({ family, problem }) => request.ips.has(family) && problem !== undefined);
+  const ip = unmet && request.ips.get(unmet.family);
+  if (unmet?.problem === undefined || ip === undefined) return decisions;
+  const { reason } = unmet.problem;
+  return decisions.map((decision): FamilyDecision => {
+    if (decision.family === unmet.family || decision.type === "none") return decision;
+    // Pass no request, to get the address that clients use now. With the request, the lookup could return a new address
+    // that an interrupted reconcile allocated but never wrote to the status.
+    const current = findCurrentAddress(context, service, decision.family, undefined);
+    if (current === undefined || sameIp(current.ip, decision.ip)) return decision;
+    if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return decision;
+    const message = `${formatIp(current.ip)} is kept until ${formatIp(ip)} is also available`;
+    // Replace the decision with one for the current address, and report why the change is held back.
+    return { ...current, family: decision.family, problem: { reason, message } };
+  });
 }
 
 /** The decisions for a Service whose request is invalid: it keeps its addresses and gets no new ones. */

@@ -291,6 +291,14 @@ function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
   return { reason: "PoolNotReady", message: `IPPool "${name}" ${describeInvalidPool(entry)}` };
 }
 
+/**
+ * The pool that a PoolNotReady condition's message begins with. A condition has no other place for the name, and the
+ * current pools may differ from those that the controller saw.
+ */
+export function poolNamedInMessage(message: string): string | undefined {
+  return /^IPPool "([^"]+)"/.exec(message)?.[1];
+}
+
 /** Describes why a pool without a valid spec is unusable. The text completes the sentence "NAME …". */
 export function describeInvalidPool({ compiled }: PoolEntry): string {
   return `cannot be used: ${compiled.problems[0]?.message ?? "spec.addresses is invalid"}`;

@@ -2,7 +2,7 @@
 
 import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
-import { describeMoveReason } from "../../../controller/view/move-reasons.ts";
+import { describeMoveReason } from "../../../controller/view/moves.ts";
 import type { PageState } from "../../../controller/web-ui/page-state.ts";
 import { MOVE_REASONS } from "../../../speaker/layer2/reasons.ts";
 import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
