@@ -14,7 +14,7 @@ import { must } from "../objects.ts";
 const RECORD = /^(\S+) from IPPool (\S+)(?: \(renumber (\S+)\))?(?: \(shared\))?$/;
 
 /** Sorts pools by their precedence for overlapping addresses, as defined in docs/pools.md. */
-export function sortByPrecedence(all: readonly IPPool[]): readonly IPPool[] {
+function sortByPrecedence(all: readonly IPPool[]): readonly IPPool[] {
   const open = all.filter(({ autoAssign, meta }) => autoAssign && meta.deletionTimestamp === undefined);
   const nested = all.filter((pool) => !pool.autoAssign && open.some((outer) => liesInside(pool, outer)));
   const rank = ({ meta, priority, access }: IPPool): readonly (number | string)[] => [
@@ -93,8 +93,8 @@ export function findVipErrors(api: MemoryApi): readonly string[] {
   return api.list("virtualips").flatMap((raw) => {
     const vip = must(parseVirtualIP(raw));
     const users = vip.services.flatMap(({ uid }) => services.get(uid) ?? []);
-    const told = [...entries(vip, users), ...ofPool(vip, users, pools), ...marks(vip, users), ...key(vip, users)];
-    return told.map((text) => `${vip.address}: ${text}`);
+    const errors = [...entries(vip, users), ...ofPool(vip, users, pools), ...marks(vip, users), ...key(vip, users)];
+    return errors.map((text) => `${vip.address}: ${text}`);
   });
 }
 
@@ -118,20 +118,31 @@ function entries(vip: VirtualIP, users: readonly Service[]): readonly string[] {
 /** Checks that the VirtualIP names the right pool, and the fields that it copies from it. */
 function ofPool(vip: VirtualIP, users: readonly Service[], pools: readonly IPPool[]): readonly string[] {
   const named = pools.find(({ meta }) => meta.name === vip.pool);
-  const home = findOwningPool(pools, vip.address);
-  const isLeaving = (pool: IPPool | undefined) => pool?.meta.deletionTimestamp !== undefined;
-  const isHome = named !== undefined && home === named && !isLeaving(named);
-  const isWished = users.some((one) => poolsNamedBy(one).includes(vip.pool));
-  const mayMove = !isHome && home !== undefined && !isLeaving(home) && !isWished && vip.quarantine === undefined;
+  const owningPool = findOwningPool(pools, vip.address);
+  const isDeleting = (pool: IPPool | undefined) => pool?.meta.deletionTimestamp !== undefined;
+  const isInNamedPool = named !== undefined && owningPool === named && !isDeleting(named);
+  const isRequested = users.some((one) => poolsNamedBy(one).includes(vip.pool));
+  const mayMove =
+    !isInNamedPool &&
+    owningPool !== undefined &&
+    !isDeleting(owningPool) &&
+    !isRequested &&
+    vip.quarantine === undefined;
   const reason =
-    named === undefined ? "PoolNotFound" : isLeaving(named) ? "PoolDeleting" : isHome ? "InPool" : "OutsideSpec";
-  const says = vip.conditions.find(({ type }) => type === "InPool");
+    named === undefined
+      ? "PoolNotFound"
+      : isDeleting(named)
+        ? "PoolDeleting"
+        : isInNamedPool
+          ? "InPool"
+          : "OutsideSpec";
+  const condition = vip.conditions.find(({ type }) => type === "InPool");
   // The condition is absent if the address has always been in its pool, and irrelevant if it is quarantined.
-  const isSilent = says === undefined && (isHome || vip.quarantine !== undefined);
+  const mayLackCondition = condition === undefined && (isInNamedPool || vip.quarantine !== undefined);
   return [
-    ...differs("pool", vip.pool, mayMove ? home.meta.name : vip.pool),
+    ...differs("pool", vip.pool, mayMove ? owningPool.meta.name : vip.pool),
     ...(named === undefined ? [] : differs("l2", JSON.stringify(vip.l2), JSON.stringify(named.l2))),
-    ...(isSilent ? [] : differs("InPool", says?.reason, reason)),
+    ...(mayLackCondition ? [] : differs("InPool", condition?.reason, reason)),
   ];
 }
 
@@ -143,13 +154,13 @@ function poolsNamedBy({ meta }: Service): readonly string[] {
 /** Checks that the Service and the VirtualIP record the same assignment. */
 function marks(vip: VirtualIP, users: readonly Service[]): readonly string[] {
   return users.flatMap((service) => {
-    const says = service.conditions.find(({ type }) => type === "berth.dev/AddressAssigned");
-    const records = (says?.message.split("; ")[0] ?? "").split(", ").map((part) => RECORD.exec(part) ?? []);
+    const condition = service.conditions.find(({ type }) => type === "berth.dev/AddressAssigned");
+    const records = (condition?.message.split("; ")[0] ?? "").split(", ").map((part) => RECORD.exec(part) ?? []);
     const [, , pool, renumber = ""] = records.find(([, address]) => address === vip.address) ?? [];
     const mark = vip.services.find(({ uid }) => uid === service.meta.uid)?.renumber ?? "";
     return [
-      ...differs(`the pool by the record of ${service.meta.name}`, pool, vip.pool),
-      ...differs(`the wish by the record of ${service.meta.name}`, renumber, encodeURIComponent(mark)),
+      ...differs(`the pool in the condition of ${service.meta.name}`, pool, vip.pool),
+      ...differs(`the renumber value in the condition of ${service.meta.name}`, renumber, encodeURIComponent(mark)),
     ];
   });
 }

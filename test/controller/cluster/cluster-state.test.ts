@@ -19,7 +19,7 @@ const ip = (text: string): Ip => {
   return parsed.value;
 };
 
-function stage(onEnqueue: (key: string) => void = () => {}) {
+function build(onEnqueue: (key: string) => void = () => {}) {
   const services = new Map<string, Service>();
   const vips = new Map<string, VirtualIP>();
   const pools = new Map<string, IPPool>();
@@ -27,7 +27,7 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
     get: (key: string) => map.get(key),
     list: () => [...map.values()],
   });
-  let told: string[] = [];
+  let enqueued: string[] = [];
   const caches = { services: cache(services), vips: cache(vips), pools: cache(pools) };
   const cluster = new ClusterState(
     {
@@ -38,7 +38,7 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
       renewals: new LeaseTracker(),
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       enqueue: (key) => {
-        told.push(formatQueueKey(key));
+        enqueued.push(formatQueueKey(key));
         onEnqueue(formatQueueKey(key));
       },
     },
@@ -46,8 +46,8 @@ function stage(onEnqueue: (key: string) => void = () => {}) {
   );
   /** Returns the keys enqueued since the last call. */
   const queued = (): readonly string[] => {
-    const before = told;
-    told = [];
+    const before = enqueued;
+    enqueued = [];
     return [...new Set(before)].sort();
   };
   return { services, vips, pools, cluster, queued };
@@ -63,7 +63,7 @@ const other = serviceOf("other");
 
 describe("the watch event for the controller's own write", () => {
   test("does not enqueue the Service, whereas another client's write does", () => {
-    const { services, cluster, queued } = stage();
+    const { services, cluster, queued } = build();
     services.set("default/web", web);
     cluster.load();
     queued();
@@ -78,7 +78,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("enqueues the VirtualIP but not the Service that wrote it", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     cluster.load();
     const vip = vipOf("10.0.0.1", web);
     cluster.observe({ type: "vip", name: "10.0.0.1", vip }, 0);
@@ -89,7 +89,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("is matched to the pending creation when it arrives before the response", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     cluster.load();
     beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
     vips.set("10.0.0.1", vipOf("10.0.0.1", web));
@@ -98,7 +98,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("enqueues both Services when the address has meanwhile gone to another one", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     cluster.load();
     beginCreation(cluster.allocations, ip("10.0.0.1"), "default/web");
     vips.set("10.0.0.1", vipOf("10.0.0.1", other));
@@ -107,7 +107,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("enqueues the only remaining Service when one leaves a shared address", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     const shared = vipOf("10.0.0.1", web);
     vips.set("10.0.0.1", { ...shared, services: [...shared.services, ...vipOf("10.0.0.1", other).services] });
     cluster.load();
@@ -120,7 +120,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("also enqueues the Service when a foreign host uses the address", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
     const conditions = parseConditions([{ type: "Conflict", status: "True", reason: "ForeignHost", message }]);
     const vip = { ...vipOf("10.0.0.1", web), conditions };
@@ -133,7 +133,7 @@ describe("the watch event for the controller's own write", () => {
   });
 
   test("enqueues the Service when its VirtualIP is deleted", () => {
-    const { vips, cluster, queued } = stage();
+    const { vips, cluster, queued } = build();
     vips.set("10.0.0.1", vipOf("10.0.0.1", web));
     cluster.load();
     queued();
@@ -144,7 +144,7 @@ describe("the watch event for the controller's own write", () => {
 });
 
 test("enqueues a VirtualIP without Services when the last status stops listing its address", () => {
-  const { services, vips, cluster, queued } = stage();
+  const { services, vips, cluster, queued } = build();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", undefined));
   cluster.load();
@@ -155,7 +155,7 @@ test("enqueues a VirtualIP without Services when the last status stops listing i
 });
 
 test("enqueues an address's owner when another Service's status stops listing it", () => {
-  const { services, vips, cluster, queued } = stage();
+  const { services, vips, cluster, queued } = build();
   services.set("default/web", serviceOf("web", { ingress: ["10.0.0.1"] }));
   vips.set("10.0.0.1", vipOf("10.0.0.1", other));
   cluster.load();
@@ -167,7 +167,7 @@ test("enqueues an address's owner when another Service's status stops listing it
 
 describe("an edited pool", () => {
   test("enqueues its own Services and those whose address is outside their pool", () => {
-    const { vips, pools, cluster, queued } = stage();
+    const { vips, pools, cluster, queued } = build();
     pools.set("first", poolOf("first", ["10.0.0.0/24"]));
     pools.set("second", poolOf("second", ["10.0.1.0/24"]));
     vips.set("10.0.0.1", vipOf("10.0.0.1", serviceOf("own")));
@@ -185,10 +185,10 @@ describe("an edited pool", () => {
 
 test("a worker that starts inside enqueue computes a pool's first status from the new or edited pool", () => {
   const totals: number[] = [];
-  const { pools, cluster } = stage((key) => {
+  const { pools, cluster } = build((key) => {
     if (key !== "pool:lan") return;
-    const world = cluster.planContext();
-    totals.push(planPoolStatus(must(world.pools.get("lan")), world.allocations, 0).status.totalIPv4);
+    const context = cluster.planContext();
+    totals.push(planPoolStatus(must(context.pools.get("lan")), context.allocations, 0).status.totalIPv4);
   });
   cluster.load();
   for (const generation of [1, 2]) {

@@ -25,7 +25,7 @@ interface Scenario {
   /**
    * The user's actions. The cluster settles after each. Faults are not injected into the setup before the first step.
    */
-  readonly steps: readonly ((scene: TestCluster) => void)[];
+  readonly steps: readonly ((cluster: TestCluster) => void)[];
 }
 
 const KEY = { "berth.dev/sharing-key": "edge" };
@@ -35,143 +35,143 @@ const SCENARIOS: readonly Scenario[] = [
   {
     name: "allocating and releasing an address",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]),
-      (scene) => scene.service("web", { families: BOTH, policy: "RequireDualStack" }),
-      (scene) => scene.service("other"),
-      (scene) => scene.delete("web"),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]),
+      (cluster) => cluster.service("web", { families: BOTH, policy: "RequireDualStack" }),
+      (cluster) => cluster.service("other"),
+      (cluster) => cluster.delete("web"),
     ],
   },
   {
     name: "a Service stops being a LoadBalancer and becomes one again",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1/32"]),
-      (scene) => scene.service("web"),
-      (scene) => scene.edit("web", { spec: { type: "ClusterIP" } }),
-      (scene) => scene.edit("web", { spec: { type: "LoadBalancer" } }),
+      (cluster) => cluster.pool("first", ["10.0.0.1/32"]),
+      (cluster) => cluster.service("web"),
+      (cluster) => cluster.edit("web", { spec: { type: "ClusterIP" } }),
+      (cluster) => cluster.edit("web", { spec: { type: "LoadBalancer" } }),
     ],
   },
   {
     name: "renumbering, then requesting an address, then requesting another pool",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
-      (scene) => scene.pool("second", ["10.0.1.1-10.0.1.9"], { autoAssign: false }),
-      (scene) => scene.service("web"),
-      (scene) => scene.annotate("web", { "berth.dev/renumber": "1" }),
-      (scene) => scene.annotate("web", { "berth.dev/ips": "10.0.0.7" }),
-      (scene) => scene.annotate("web", { "berth.dev/ips": null, "berth.dev/pool": "second" }),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9"]),
+      (cluster) => cluster.pool("second", ["10.0.1.1-10.0.1.9"], { autoAssign: false }),
+      (cluster) => cluster.service("web"),
+      (cluster) => cluster.annotate("web", { "berth.dev/renumber": "1" }),
+      (cluster) => cluster.annotate("web", { "berth.dev/ips": "10.0.0.7" }),
+      (cluster) => cluster.annotate("web", { "berth.dev/ips": null, "berth.dev/pool": "second" }),
     ],
   },
   {
     name: "sharing an address, leaving it and deleting its VirtualIP by hand",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
-      (scene) => scene.service("a", { annotations: KEY }),
-      (scene) => scene.service("b", { annotations: KEY, ports: [81] }),
-      (scene) => scene.service("c", { annotations: KEY, ports: [82] }),
-      (scene) => scene.delete("a"),
-      (scene) => scene.deleteVip("10.0.0.1"),
-      (scene) => scene.annotate("c", { "berth.dev/renumber": "1" }),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9"]),
+      (cluster) => cluster.service("a", { annotations: KEY }),
+      (cluster) => cluster.service("b", { annotations: KEY, ports: [81] }),
+      (cluster) => cluster.service("c", { annotations: KEY, ports: [82] }),
+      (cluster) => cluster.delete("a"),
+      (cluster) => cluster.deleteVip("10.0.0.1"),
+      (cluster) => cluster.annotate("c", { "berth.dev/renumber": "1" }),
     ],
   },
   {
     name: "adding and removing IP families",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]),
-      (scene) => scene.service("web"),
-      (scene) => scene.edit("web", { spec: { ipFamilies: BOTH, ipFamilyPolicy: "PreferDualStack" } }),
-      (scene) => scene.edit("web", { spec: { ipFamilies: ["IPv6"], ipFamilyPolicy: "SingleStack" } }),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]),
+      (cluster) => cluster.service("web"),
+      (cluster) => cluster.edit("web", { spec: { ipFamilies: BOTH, ipFamilyPolicy: "PreferDualStack" } }),
+      (cluster) => cluster.edit("web", { spec: { ipFamilies: ["IPv6"], ipFamilyPolicy: "SingleStack" } }),
     ],
   },
   {
     name: "replacing a pool and reusing its name",
     steps: [
-      (scene) => scene.pool("old", ["10.0.0.1-10.0.0.9"]),
-      (scene) => scene.service("web"),
-      (scene) => {
-        scene.deletePool("old");
-        scene.pool("new", ["10.0.0.1-10.0.0.4"]);
+      (cluster) => cluster.pool("old", ["10.0.0.1-10.0.0.9"]),
+      (cluster) => cluster.service("web"),
+      (cluster) => {
+        cluster.deletePool("old");
+        cluster.pool("new", ["10.0.0.1-10.0.0.4"]);
       },
-      (scene) => scene.service("more"),
+      (cluster) => cluster.service("more"),
     ],
   },
   {
     name: "a foreign host is found on an address",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
-      (scene) => scene.service("a", { annotations: KEY }),
-      (scene) => scene.service("b", { annotations: KEY, ports: [81] }),
-      (scene) => {
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9"]),
+      (cluster) => cluster.service("a", { annotations: KEY }),
+      (cluster) => cluster.service("b", { annotations: KEY, ports: [81] }),
+      (cluster) => {
         const message = "02:aa:00:00:00:01, a host outside the cluster, replies for 10.0.0.1";
         const condition = { type: "Conflict", status: "True", reason: "ForeignHost", message };
-        scene.vipStatus("10.0.0.1", { conditions: [condition] });
+        cluster.vipStatus("10.0.0.1", { conditions: [condition] });
       },
     ],
   },
   {
     name: "changing the fields that a VirtualIP copies from its Service and pool",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth0"] } }),
-      (scene) => scene.service("a", { annotations: KEY }),
-      (scene) => scene.service("b", { annotations: KEY, ports: [81] }),
-      (scene) => scene.edit("a", { spec: { externalTrafficPolicy: "Local" } }),
-      (scene) => scene.edit("b", { spec: { ports: [{ name: "dns", protocol: "UDP", port: 53 }] } }),
-      (scene) => scene.editPool("first", { addresses: ["10.0.0.2-10.0.0.9"], l2: { interfaces: ["eth*"] } }),
-      (scene) => scene.pool("second", ["10.0.0.1/32"], { l2: { interfaces: ["bond0"] } }),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9"], { l2: { interfaces: ["eth0"] } }),
+      (cluster) => cluster.service("a", { annotations: KEY }),
+      (cluster) => cluster.service("b", { annotations: KEY, ports: [81] }),
+      (cluster) => cluster.edit("a", { spec: { externalTrafficPolicy: "Local" } }),
+      (cluster) => cluster.edit("b", { spec: { ports: [{ name: "dns", protocol: "UDP", port: 53 }] } }),
+      (cluster) => cluster.editPool("first", { addresses: ["10.0.0.2-10.0.0.9"], l2: { interfaces: ["eth*"] } }),
+      (cluster) => cluster.pool("second", ["10.0.0.1/32"], { l2: { interfaces: ["bond0"] } }),
     ],
   },
   {
-    name: "meddlers",
+    name: "other clients overwrite the status and the VirtualIP",
     steps: [
-      (scene) => scene.pool("first", ["10.0.0.1-10.0.0.9"]),
-      (scene) => scene.service("web"),
-      (scene) => scene.overwriteStatus("web", ["192.0.2.1"]),
-      (scene) => scene.editVip("10.0.0.1", { spec: { services: [], pool: "x" }, metadata: { finalizers: [] } }),
+      (cluster) => cluster.pool("first", ["10.0.0.1-10.0.0.9"]),
+      (cluster) => cluster.service("web"),
+      (cluster) => cluster.overwriteStatus("web", ["192.0.2.1"]),
+      (cluster) => cluster.editVip("10.0.0.1", { spec: { services: [], pool: "x" }, metadata: { finalizers: [] } }),
     ],
   },
 ];
 
-interface Played {
+interface ScenarioResult {
   /** The state that must match, without versions, timestamps and the uids of recreated VirtualIPs. */
   readonly end: unknown;
   /**
    * What must match even when several outcomes are valid: each Service's address count, and that VirtualIPs and
    * Services agree.
    */
-  readonly sound: unknown;
+  readonly invariants: unknown;
   readonly written: number;
 }
 
 /** The result of each scenario without a fault. Bounded by the number of scenarios. */
-const wholes = new Map<Scenario, Promise<Played>>();
+const baselines = new Map<Scenario, Promise<ScenarioResult>>();
 
-function playedWhole(story: Scenario): Promise<Played> {
-  const whole = wholes.get(story) ?? play(story);
-  wholes.set(story, whole);
-  return whole;
+function runWithoutFault(scenario: Scenario): Promise<ScenarioResult> {
+  const baseline = baselines.get(scenario) ?? runScenario(scenario);
+  baselines.set(scenario, baseline);
+  return baseline;
 }
 
-async function play(story: Scenario, write = 0, fault?: Fault): Promise<Played> {
-  const scene = new TestCluster();
-  const injected = fault && injectFault(scene, write, fault);
-  for (const step of story.steps) {
-    step(scene);
-    injected?.acts();
-    await scene.settle();
+async function runScenario(scenario: Scenario, write = 0, fault?: Fault): Promise<ScenarioResult> {
+  const cluster = new TestCluster();
+  const injected = fault && injectFault(cluster, write, fault);
+  for (const step of scenario.steps) {
+    step(cluster);
+    injected?.onUserAction();
+    await cluster.settle();
   }
-  return { end: endOf(scene), sound: soundness(scene), written: scene.written };
+  return { end: endOf(cluster), invariants: invariantsOf(cluster), written: cluster.written };
 }
 
-function endOf(scene: TestCluster): unknown {
-  const services = scene.api.list("services").map((raw) => {
+function endOf(cluster: TestCluster): unknown {
+  const services = cluster.api.list("services").map((raw) => {
     const { metadata, status } = JSON.parse(JSON.stringify(raw));
     const conditions = (status?.conditions ?? []).map((one: { message: string }) => one.message);
     return [metadata.name, metadata.finalizers ?? [], status?.loadBalancer?.ingress ?? [], conditions];
   });
-  const pools = scene.api.list("ippools").map((raw) => {
+  const pools = cluster.api.list("ippools").map((raw) => {
     const { metadata, status } = JSON.parse(JSON.stringify(raw));
     return [metadata.name, metadata.finalizers ?? [], status?.assignedIPv4, status?.assignedIPv6];
   });
-  const vips = scene.vips().map((vip) => {
+  const vips = cluster.vips().map((vip) => {
     const { finalizers, deletionTimestamp } = vip.meta;
     // InPool=True is set only on an address that was once outside its pool, so compare only False.
     const inPool = vip.conditions.find((one) => one.type === "InPool" && one.status === "False")?.reason;
@@ -186,18 +186,18 @@ function endOf(scene: TestCluster): unknown {
  */
 function specText({ services, quarantine, ...vip }: VirtualIP): string {
   const sorted = services.map((one) => ({ ...one, uid: "" })).sort((left, right) => (left.name < right.name ? -1 : 1));
-  const aside = quarantine && { ...quarantine, until: "" };
-  return JSON.stringify(virtualIPSpecJson({ ...vip, services: sorted, quarantine: aside }));
+  const undated = quarantine && { ...quarantine, until: "" };
+  return JSON.stringify(virtualIPSpecJson({ ...vip, services: sorted, quarantine: undated }));
 }
 
-function soundness(scene: TestCluster): unknown {
-  const services = scene.api.list("services").map((raw) => must(parseService(raw)));
+function invariantsOf(cluster: TestCluster): unknown {
+  const services = cluster.api.list("services").map((raw) => must(parseService(raw)));
   const counts = services.map(({ meta, ingress }) => [meta.name, meta.finalizers.length, ingress.length]);
   const published = services.flatMap(({ meta, ingress }) => ingress.map(({ ip }) => `${ip} ${meta.uid}`));
-  const recorded = scene.vips().flatMap((vip) => vip.services.map(({ uid }) => `${vip.address} ${uid}`));
-  const idle = scene.vips().filter((vip) => vip.services.length === 0 && vip.quarantine === undefined);
+  const recorded = cluster.vips().flatMap((vip) => vip.services.map(({ uid }) => `${vip.address} ${uid}`));
+  const idle = cluster.vips().filter((vip) => vip.services.length === 0 && vip.quarantine === undefined);
   const agree = published.sort().join() === recorded.sort().join();
-  return { counts, agree, idle: idle.length, untruths: findVipErrors(scene.api) };
+  return { counts, agree, idle: idle.length, vipErrors: findVipErrors(cluster.api) };
 }
 
 const FAULTS = [...STOP_FAULTS, ...FAILOVER_FAULTS, ...CONFLICT_FAULTS, ...CONNECTION_FAULTS, ...ETCD_RESTORE_FAULTS];
@@ -207,18 +207,20 @@ const FAULTS = [...STOP_FAULTS, ...FAILOVER_FAULTS, ...CONFLICT_FAULTS, ...CONNE
  */
 const STRIDE = IS_FULL ? 1 : 9;
 
-describe.each(IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0))("$name", (story) => {
+describe.each(IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0))("$name", (scenario) => {
   test.each(FAULTS)(
     "recovers from a fault at any write: $name",
     async (fault) => {
-      const whole = await playedWhole(story);
-      expect({ sound: whole.sound }).toMatchObject({ sound: { agree: true, idle: 0, untruths: [] } });
-      expect(whole.written).toBeGreaterThan(3);
+      const baseline = await runWithoutFault(scenario);
+      expect({ invariants: baseline.invariants }).toMatchObject({
+        invariants: { agree: true, idle: 0, vipErrors: [] },
+      });
+      expect(baseline.written).toBeGreaterThan(3);
       const stride = STOP_FAULTS.includes(fault) ? 1 : STRIDE;
-      for (let write = 1 + (FAULTS.indexOf(fault) % stride); write <= whole.written; write += stride) {
-        const { end, sound } = await play(story, write, fault);
-        expect({ write, sound }).toEqual({ write, sound: whole.sound });
-        if (fault.isOpen !== true) expect({ write, end }).toEqual({ write, end: whole.end });
+      for (let write = 1 + (FAULTS.indexOf(fault) % stride); write <= baseline.written; write += stride) {
+        const { end, invariants } = await runScenario(scenario, write, fault);
+        expect({ write, invariants }).toEqual({ write, invariants: baseline.invariants });
+        if (fault.hasSeveralOutcomes !== true) expect({ write, end }).toEqual({ write, end: baseline.end });
       }
     },
     120_000,

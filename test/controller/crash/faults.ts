@@ -4,8 +4,8 @@ import type { Snapshot } from "../../lib/kube/memory-api.ts";
 import type { TestCluster } from "../scenarios/test-cluster.ts";
 
 /** The state of the scenario when the write is about to be sent. */
-export interface FaultContext {
-  readonly scene: TestCluster;
+interface FaultContext {
+  readonly cluster: TestCluster;
   /** A snapshot of etcd before each controller write since the last user action, including this write. Oldest first. */
   readonly before: readonly Snapshot[];
 }
@@ -13,18 +13,18 @@ export interface FaultContext {
 export interface Fault {
   readonly name: string;
   /** True if several outcomes are valid, so the result may differ from a run without the fault. */
-  readonly isOpen?: boolean;
+  readonly hasSeveralOutcomes?: boolean;
   /** Injects the fault. Returns "done" if the fault has already dealt with the write. */
-  readonly strike: (moment: FaultContext) => Promise<"done" | "go on">;
+  readonly inject: (context: FaultContext) => Promise<"done" | "go on">;
 }
 
 /** The controller crashes, either before its write reaches the API server or before the response arrives. */
 export function stopFault(when: "before" | "after"): Fault {
   return {
     name: `stopped ${when} the write`,
-    strike: async ({ scene }) => {
-      if (when === "after") scene.process.proceed(0);
-      scene.restart();
+    inject: async ({ cluster }) => {
+      if (when === "after") cluster.process.proceed(0);
+      cluster.restart();
       return "done";
     },
   };
@@ -33,7 +33,7 @@ export function stopFault(when: "before" | "after"): Fault {
 export const STOP_FAULTS: readonly Fault[] = [stopFault("before"), stopFault("after")];
 
 /** What happens to the old leader when it is replaced while its write is in flight. */
-type Fate =
+type OldLeaderBehaviour =
   | "is gone"
   /** Its connection was slow, so the write arrives after the new leader has acted. */
   | "writes late"
@@ -41,20 +41,20 @@ type Fate =
   | "goes on";
 
 /** Another controller takes over and acts before its watches deliver the last `missing` events. */
-function overtaken(missing: number, fate: Fate): Fault {
+function failoverFault(missing: number, oldLeader: OldLeaderBehaviour): Fault {
   return {
-    name: `a new leader is ${missing} events behind, the old leader ${fate}`,
-    strike: async ({ scene }) => {
-      const first = scene.process;
-      scene.failOver(Math.max(0, scene.api.events.length - missing));
-      await scene.process.runWithoutWatchEvents();
-      if (fate === "writes late") {
+    name: `a new leader is ${missing} events behind, the old leader ${oldLeader}`,
+    inject: async ({ cluster }) => {
+      const first = cluster.process;
+      cluster.failOver(Math.max(0, cluster.api.events.length - missing));
+      await cluster.process.runWithoutWatchEvents();
+      if (oldLeader === "writes late") {
         first.proceed(0);
         first.resign();
         first.proceed(0);
         await settled();
       }
-      if (fate === "goes on") await first.runWithoutWatchEvents();
+      if (oldLeader === "goes on") await first.runWithoutWatchEvents();
       first.die();
       return "done";
     },
@@ -62,24 +62,24 @@ function overtaken(missing: number, fate: Fate): Fault {
 }
 
 export const FAILOVER_FAULTS: readonly Fault[] = [0, 1, 2, 3].flatMap((missing) =>
-  (["is gone", "writes late", "goes on"] as const).map((fate) => overtaken(missing, fate)),
+  (["is gone", "writes late", "goes on"] as const).map((oldLeader) => failoverFault(missing, oldLeader)),
 );
 
 export const CONFLICT_FAULTS: readonly Fault[] = [
   {
     name: "another client has written to the object",
-    strike: async ({ scene }) => {
-      const { verb = "", path = "" } = scene.process.next ?? {};
+    inject: async ({ cluster }) => {
+      const { verb = "", path = "" } = cluster.process.next ?? {};
       if (verb === "create") return "go on";
       const body = { metadata: { annotations: { "example.com/touched": "yes" } } };
-      scene.api.call({ verb: "patch", path: path.replace(/\/status$/, ""), body, patch: "merge" });
+      cluster.api.call({ verb: "patch", path: path.replace(/\/status$/, ""), body, patch: "merge" });
       return "go on";
     },
   },
   {
     name: "the write arrives twice and only the second response is received",
-    strike: async ({ scene }) => {
-      scene.process.sendTwice();
+    inject: async ({ cluster }) => {
+      cluster.process.sendTwice();
       return "go on";
     },
   },
@@ -88,9 +88,9 @@ export const CONFLICT_FAULTS: readonly Fault[] = [
 /** The connection breaks, and the controller does not know whether its write was applied. */
 export const CONNECTION_FAULTS: readonly Fault[] = ([false, true] as const).map((arrives) => ({
   name: `the connection breaks ${arrives ? "after" : "before"} the write arrives`,
-  strike: async ({ scene }) => {
-    if (arrives) scene.process.proceed(0);
-    scene.process.cut();
+  inject: async ({ cluster }) => {
+    if (arrives) cluster.process.proceed(0);
+    cluster.process.cut();
     return "done";
   },
 }));
@@ -101,26 +101,26 @@ type Survivor =
   /** Its connections break, as when the API server is stopped for the restore. */
   | "the same controller, cut off"
   /** Its next write is in flight during the restore and still arrives. */
-  | "the same controller, in the middle of a pass";
+  | "the same controller, in the middle of a reconcile";
 
 /** The write completes. Then etcd is restored to its state `writes` writes earlier, and every watch restarts. */
-function rolledBack(writes: number, versions: "go on" | "go back", who: Survivor): Fault {
+function rolledBack(writes: number, versions: "go on" | "go back", survivor: Survivor): Fault {
   return {
-    name: `etcd is restored to ${writes} writes earlier, resource versions ${versions}, ${who}`,
-    isOpen: who === "the same controller, in the middle of a pass",
-    strike: async ({ scene, before }) => {
-      const { process } = scene;
+    name: `etcd is restored to ${writes} writes earlier, resource versions ${versions}, ${survivor}`,
+    hasSeveralOutcomes: survivor === "the same controller, in the middle of a reconcile",
+    inject: async ({ cluster, before }) => {
+      const { process } = cluster;
       process.proceed(0);
       process.proceed(0);
       await settled();
       const snapshot = before[Math.max(0, before.length - writes)];
-      if (snapshot === undefined) throw new Error("nothing to go back to");
-      scene.api.restore(snapshot, versions);
-      if (who === "another controller") {
-        scene.restart();
+      if (snapshot === undefined) throw new Error("no snapshot to restore");
+      cluster.api.restore(snapshot, versions);
+      if (survivor === "another controller") {
+        cluster.restart();
         return "done";
       }
-      if (who === "the same controller, cut off") process.cut();
+      if (survivor === "the same controller, cut off") process.cut();
       process.rolledBack();
       process.relist();
       return "done";
@@ -131,25 +131,33 @@ function rolledBack(writes: number, versions: "go on" | "go back", who: Survivor
 export const ETCD_RESTORE_FAULTS: readonly Fault[] = [1, 2, 3, 4].flatMap((writes) =>
   (["go on", "go back"] as const).flatMap((versions) =>
     (
-      ["another controller", "the same controller, cut off", "the same controller, in the middle of a pass"] as const
-    ).map((who) => rolledBack(writes, versions, who)),
+      [
+        "another controller",
+        "the same controller, cut off",
+        "the same controller, in the middle of a reconcile",
+      ] as const
+    ).map((survivor) => rolledBack(writes, versions, survivor)),
   ),
 );
 
 /**
- * Injects the fault at write number `write`. Call `acts` on each user action, so that a restore never goes back beyond
+ * Injects the fault at write number `write`. Call `onUserAction` on each user action, so that a restore never goes back beyond
  * it.
  */
-export function injectFault(scene: TestCluster, write: number, { strike }: Fault): { readonly acts: () => void } {
+export function injectFault(
+  cluster: TestCluster,
+  write: number,
+  { inject }: Fault,
+): { readonly onUserAction: () => void } {
   let before: readonly Snapshot[] = [];
-  scene.atWrite = async (number) => {
-    before = [...before, scene.api.snapshot()];
+  cluster.atWrite = async (number) => {
+    before = [...before, cluster.api.snapshot()];
     if (number !== write) return "go on";
-    scene.atWrite = undefined;
-    return strike({ scene, before });
+    cluster.atWrite = undefined;
+    return inject({ cluster, before });
   };
   return {
-    acts: () => {
+    onUserAction: () => {
       before = [];
     },
   };

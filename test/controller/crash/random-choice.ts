@@ -1,14 +1,14 @@
 /** Random choices for simulations. All randomness comes from the seed. */
 import type { Random } from "../../../lib/runtime/random.ts";
 
-interface Drawn {
+interface RandomSource {
   readonly random: Random;
 }
 
-export function randomBelow({ random }: Drawn, limit: number): number {
+export function randomBelow({ random }: RandomSource, limit: number): number {
   return Math.floor(random() * limit);
 }
 
-export function pick<T>(world: Drawn, all: readonly T[]): T | undefined {
-  return all[randomBelow(world, all.length)];
+export function pick<T>(source: RandomSource, all: readonly T[]): T | undefined {
+  return all[randomBelow(source, all.length)];
 }

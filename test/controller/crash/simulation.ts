@@ -38,7 +38,7 @@ interface PendingCall {
   settle: (() => void) | undefined;
 }
 
-const DEAF_STEPS_MAX = 2_000;
+const STEPS_WITHOUT_WATCHES_MAX = 2_000;
 
 const parsers: Readonly<Record<string, (raw: Json) => unknown>> = {
   services: parseServiceWithRelevantAnnotations,
@@ -115,7 +115,7 @@ export class ControllerProcess {
   }
 
   /** The annotations that the controller would publish on the leader Lease. */
-  leaseNotes(probeFreeAddresses = true): Readonly<Record<string, string>> {
+  leaseAnnotations(probeFreeAddresses = true): Readonly<Record<string, string>> {
     return this.#controller.leaseAnnotations(probeFreeAddresses) ?? {};
   }
 
@@ -226,7 +226,7 @@ export class ControllerProcess {
   /** Runs until idle without delivering any watch events. */
   async runWithoutWatchEvents(): Promise<void> {
     for (let steps = 0; this.pending.length > 0 || this.#queue.snapshot().waiting.length > 0; steps++) {
-      if (steps > DEAF_STEPS_MAX) throw new Error("the controller does not come to rest without its watches");
+      if (steps > STEPS_WITHOUT_WATCHES_MAX) throw new Error("the controller does not converge without its watches");
       this.work();
       this.proceed(0);
       await settled();

@@ -16,10 +16,10 @@ describe("warning events", () => {
   });
 
   function admitted(times: readonly (readonly [message: string, atMs: number])[]): readonly boolean[] {
-    let limit: EventLimiter = initialEventLimiter;
+    let limiter: EventLimiter = initialEventLimiter;
     return times.map(([message, at]) => {
-      const decided = admitEvent(limit, warning(message), at);
-      limit = decided.limiter;
+      const decided = admitEvent(limiter, warning(message), at);
+      limiter = decided.limiter;
       return decided.admitted;
     });
   }
@@ -42,11 +42,11 @@ describe("warning events", () => {
   });
 
   test("does not let a flood in one namespace suppress events in others", () => {
-    let limit: EventLimiter = initialEventLimiter;
+    let limiter: EventLimiter = initialEventLimiter;
     const send = (namespace: string, at: number): boolean => {
-      const told = { ...warning(`m${at}`), meta: { ...serviceOf("web").meta, namespace } };
-      const decided = admitEvent(limit, told, 0);
-      limit = decided.limiter;
+      const event = { ...warning(`m${at}`), meta: { ...serviceOf("web").meta, namespace } };
+      const decided = admitEvent(limiter, event, 0);
+      limiter = decided.limiter;
       return decided.admitted;
     };
     const sentIn = (namespace: string) => Array.from({ length: 1_000 }, (_, at) => send(namespace, at)).filter(Boolean);
@@ -54,9 +54,9 @@ describe("warning events", () => {
   });
 
   test("remembers a bounded number of events", () => {
-    let limit: EventLimiter = initialEventLimiter;
-    for (let at = 0; at < 3000; at++) limit = admitEvent(limit, warning(`m${at}`), at * 200).limiter;
-    expect(limit.sent.size).toBe(1000);
+    let limiter: EventLimiter = initialEventLimiter;
+    for (let at = 0; at < 3000; at++) limiter = admitEvent(limiter, warning(`m${at}`), at * 200).limiter;
+    expect(limiter.sent.size).toBe(1000);
     const [text = ""] = admitEvent(initialEventLimiter, warning("m".repeat(100_000)), 0).limiter.sent.keys();
     expect(text.length).toBeLessThan(1_200);
   });

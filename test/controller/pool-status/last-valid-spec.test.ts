@@ -72,15 +72,15 @@ function build(first?: IPPool) {
 }
 
 test("a new leader uses the last valid spec that its predecessor stored", async () => {
-  const [old, young] = [build(poolOf({ addresses: GOOD, generation: 1 })), build()];
+  const [old, successor] = [build(poolOf({ addresses: GOOD, generation: 1 })), build()];
   old.controller.begin();
   old.has(poolOf({ addresses: BAD, generation: 2 }));
   const [written] = await old.status();
   expect(written?.status).toMatchObject({ lastValidSpec: { addresses: GOOD }, totalIPv4: 14 });
   old.controller.end();
-  young.has(poolOf({ addresses: BAD, generation: 2, status: fields(written?.status as never) }));
-  young.controller.begin();
-  expect(await young.status()).toEqual([]);
+  successor.has(poolOf({ addresses: BAD, generation: 2, status: fields(written?.status as never) }));
+  successor.controller.begin();
+  expect(await successor.status()).toEqual([]);
 });
 
 test("a standby that saw the valid spec keeps it through an edit made while there was no leader", async () => {
@@ -115,9 +115,9 @@ test("handles an etcd restore after which the same generation has a different sp
 test("reads a status that was written late instead of overwriting it", async () => {
   const { controller, has, status } = build(poolOf({ addresses: BAD, generation: 2 }));
   controller.begin();
-  const [blind] = await status();
-  expect(blind).toMatchObject({ metadata: { uid: "u1", resourceVersion: "20" } });
-  expect(blind?.status).not.toHaveProperty("lastValidSpec");
+  const [withoutLastValid] = await status();
+  expect(withoutLastValid).toMatchObject({ metadata: { uid: "u1", resourceVersion: "20" } });
+  expect(withoutLastValid?.status).not.toHaveProperty("lastValidSpec");
   has(poolOf({ addresses: BAD, generation: 2, status: { lastValidSpec: { addresses: GOOD } } }));
   const [seeing] = await status();
   expect(seeing).toMatchObject({

@@ -12,14 +12,14 @@ describe("pool status", () => {
   const web = serviceOf("web");
 
   function statusOf(name: string, all: readonly IPPool[], before?: Pools) {
-    const ledger = createAllocations();
+    const allocations = createAllocations();
     const pools = all.reduce((map: Pools, pool) => setPool(map, pool.meta.name, pool), before ?? new Map());
-    setPools(ledger, activePools(pools));
-    setVip(ledger, "10.0.0.1", vipOf("10.0.0.1", web, { pool: name }));
-    setVip(ledger, "10.0.0.2", vipOf("10.0.0.2", web, { pool: "other" }));
+    setPools(allocations, activePools(pools));
+    setVip(allocations, "10.0.0.1", vipOf("10.0.0.1", web, { pool: name }));
+    setVip(allocations, "10.0.0.2", vipOf("10.0.0.2", web, { pool: "other" }));
     const entry = pools.get(name);
     if (entry === undefined) throw new Error("no such pool");
-    return planPoolStatus(entry, ledger, Date.parse(NOW));
+    return planPoolStatus(entry, allocations, Date.parse(NOW));
   }
 
   const conditionOf = (apply: unknown) => JSON.parse(JSON.stringify(apply)).status.conditions[0];

@@ -5,7 +5,7 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { berthConditionOf, isOurs, ownIngress, type RandomRun, RECENT_STEPS, vips } from "./cluster.ts";
 
 export class AddressChangeChecker {
-  readonly #wild: RandomRun;
+  readonly #run: RandomRun;
   /** The addresses that each Service (by uid) last published, by family. */
   readonly #published = new Map<string, Map<number, string>>();
   /** The number of address changes, by `uid family`. */
@@ -14,17 +14,17 @@ export class AddressChangeChecker {
    * By `uid address`: the last step at which a foreign host may still move the Service off the address. Bounded by the
    * length of the run.
    */
-  readonly #fled = new Map<string, number>();
+  readonly #mayLeaveUntilStep = new Map<string, number>();
 
-  constructor(wild: RandomRun) {
-    this.#wild = wild;
+  constructor(run: RandomRun) {
+    this.#run = run;
   }
 
   /** Call when etcd is restored, since a request that was already fulfilled may be fulfilled again. */
   forget(): void {
     this.#published.clear();
     this.#count.clear();
-    for (const vip of vips(this.#wild)) this.noteConflict(vip);
+    for (const vip of vips(this.#run)) this.noteConflict(vip);
   }
 
   /**
@@ -36,8 +36,9 @@ export class AddressChangeChecker {
     const isNew = vip.holder === undefined && vip.inUseBefore !== true;
     for (const { uid } of vip.services) {
       const key = `${uid} ${vip.address}`;
-      if (isUsed && isNew) this.#fled.set(key, Number.POSITIVE_INFINITY);
-      else if (this.#fled.get(key) === Number.POSITIVE_INFINITY) this.#fled.set(key, this.#wild.steps + RECENT_STEPS);
+      if (isUsed && isNew) this.#mayLeaveUntilStep.set(key, Number.POSITIVE_INFINITY);
+      else if (this.#mayLeaveUntilStep.get(key) === Number.POSITIVE_INFINITY)
+        this.#mayLeaveUntilStep.set(key, this.#run.steps + RECENT_STEPS);
     }
   }
 
@@ -58,10 +59,10 @@ export class AddressChangeChecker {
       const family = ip.includes(":") ? 6 : 4;
       const key = `${uid} ${family}`;
       const last = before.get(family);
-      const isFled = (this.#fled.get(`${uid} ${last}`) ?? Number.NEGATIVE_INFINITY) >= this.#wild.steps;
-      if (last !== undefined && last !== ip && !isFled) this.#count.set(key, (this.#count.get(key) ?? 0) + 1);
+      const mayLeave = (this.#mayLeaveUntilStep.get(`${uid} ${last}`) ?? Number.NEGATIVE_INFINITY) >= this.#run.steps;
+      if (last !== undefined && last !== ip && !mayLeave) this.#count.set(key, (this.#count.get(key) ?? 0) + 1);
       before.set(family, ip);
-      const excess = Math.max(0, (this.#count.get(key) ?? 0) - (this.#wild.wishes.get(key) ?? 0));
+      const excess = Math.max(0, (this.#count.get(key) ?? 0) - (this.#run.requestedChanges.get(key) ?? 0));
       if (excess > 0) expect({ service: name, last, ip, excess }).toEqual({ service: name, last, ip, excess: 0 });
     }
   }

@@ -28,57 +28,57 @@ export interface RandomRun {
    * True if only one controller acts at a time, as the leader Lease ensures. Otherwise two sometimes both act as
    * leader.
    */
-  readonly isAlone: boolean;
+  readonly hasSingleLeader: boolean;
   processes: ControllerProcess[];
   /** The allocation checker of each running controller. */
-  readonly witnesses: WeakMap<ControllerProcess, { look(): void }>;
+  readonly allocationCheckers: WeakMap<ControllerProcess, { update(): void }>;
   now: number;
   /** The number of edits that request another address, by uid and family. Each address change needs one. */
-  readonly wishes: Map<string, number>;
+  readonly requestedChanges: Map<string, number>;
   /** Every sharing key that each Service has had. Two Services that share an address must have had one in common. */
   readonly keys: Map<string, Set<string>>;
   /** The rule violations found so far. */
-  readonly faults: string[];
+  readonly violations: string[];
   steps: number;
   /** The number of times that a cache may have changed. */
   deliveries: number;
   /** The last step at which VirtualIPs were changed without the controllers' involvement. */
-  upsetAt: number;
+  disruptedAtStep: number;
   /** The number of events that a cache must have seen to know of that change. */
-  upsetBefore: number;
+  disruptedBeforeEvent: number;
   /** `uid address` of each VirtualIP entry that was lost in an etcd restore and has not been recreated. */
   readonly lost: Set<string>;
   snapshot: Snapshot | undefined;
-  rollbacks: number;
+  restores: number;
 }
 
 export function createRandomRun(seed: number): RandomRun {
-  const wild: RandomRun = {
+  const run: RandomRun = {
     api: new MemoryApi(),
     random: seededRandom(seed),
-    isAlone: seed % 2 === 1,
+    hasSingleLeader: seed % 2 === 1,
     processes: [],
-    witnesses: new WeakMap(),
+    allocationCheckers: new WeakMap(),
     now: 1_000,
-    wishes: new Map(),
+    requestedChanges: new Map(),
     keys: new Map(),
-    faults: [],
+    violations: [],
     steps: 0,
     deliveries: 0,
-    upsetAt: Number.NEGATIVE_INFINITY,
-    upsetBefore: 0,
+    disruptedAtStep: Number.NEGATIVE_INFINITY,
+    disruptedBeforeEvent: 0,
     lost: new Set(),
     snapshot: undefined,
-    rollbacks: 0,
+    restores: 0,
   };
-  create(wild, `${BERTH}/ippools`, { metadata: { name: "first" }, spec: { addresses: POOL_RANGES[0] ?? [] } });
-  for (const name of NAMESPACES) create(wild, `${CORE}/namespaces`, { metadata: { name, labels: { team: "a" } } });
-  create(wild, `${CORE}/nodes`, { metadata: { name: "n1" } });
-  return wild;
+  create(run, `${BERTH}/ippools`, { metadata: { name: "first" }, spec: { addresses: POOL_RANGES[0] ?? [] } });
+  for (const name of NAMESPACES) create(run, `${CORE}/namespaces`, { metadata: { name, labels: { team: "a" } } });
+  create(run, `${CORE}/nodes`, { metadata: { name: "n1" } });
+  return run;
 }
 
 /** Objects and lists are never changed in place, so each is parsed once. */
-function listOf<T>(resource: string, parse: (raw: Json) => T | undefined): (wild: RandomRun) => readonly T[] {
+function listOf<T>(resource: string, parse: (raw: Json) => T | undefined): (run: RandomRun) => readonly T[] {
   const parsed = new WeakMap<JsonObject, T>();
   const lists = new WeakMap<readonly JsonObject[], readonly T[]>();
   const read = (raw: JsonObject): T => {
@@ -114,8 +114,8 @@ export function berthConditionOf(service: Service) {
 }
 
 /** Returns `uid address` for every Service that a VirtualIP lists. */
-export function listVipEntries(wild: RandomRun): ReadonlySet<string> {
-  return new Set(vips(wild).flatMap((vip) => vip.services.map(({ uid }) => `${uid} ${vip.address}`)));
+export function listVipEntries(run: RandomRun): ReadonlySet<string> {
+  return new Set(vips(run).flatMap((vip) => vip.services.map(({ uid }) => `${uid} ${vip.address}`)));
 }
 
 export const POOL_RANGES = [
@@ -130,10 +130,10 @@ export const POSSIBLE_ADDRESSES = [4, 6].flatMap((family) =>
   Array.from({ length: 13 }, (_, at) => (family === 4 ? `10.0.0.${at}` : `fd99::${at.toString(16)}`)),
 );
 
-export function create(wild: RandomRun, path: string, body: JsonObject): void {
-  wild.api.call({ verb: "create", path, body: JSON.parse(JSON.stringify(body)) });
+export function create(run: RandomRun, path: string, body: JsonObject): void {
+  run.api.call({ verb: "create", path, body: JSON.parse(JSON.stringify(body)) });
 }
 
-export function patch(wild: RandomRun, path: string, body: JsonObject): void {
-  wild.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify(body)), patch: "merge" });
+export function patch(run: RandomRun, path: string, body: JsonObject): void {
+  run.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify(body)), patch: "merge" });
 }

@@ -23,13 +23,13 @@ import { countHeldAddresses, mayUsePool } from "./pool-rule-checks.ts";
 import { settle } from "./simulation.ts";
 
 /** Lets one controller converge and checks the result. A controller started afterwards must find nothing to do. */
-export async function checkConvergence(wild: RandomRun, who: "new" | "last", onStep: () => void): Promise<void> {
-  await settle(wild, who, onStep);
-  checkRest(wild);
-  const from = wild.api.events.length;
-  await settle(wild, "new", onStep);
-  const done = wild.api.events.flatMap((event, at) =>
-    at < from || isExcused(before(wild, at), event) ? [] : [describeChange(before(wild, at), event)],
+export async function checkConvergence(run: RandomRun, leader: "new" | "last", onStep: () => void): Promise<void> {
+  await settle(run, leader, onStep);
+  checkConverged(run);
+  const from = run.api.events.length;
+  await settle(run, "new", onStep);
+  const done = run.api.events.flatMap((event, at) =>
+    at < from || isAllowedChange(before(run, at), event) ? [] : [describeChange(before(run, at), event)],
   );
   expect(done).toEqual([]);
 }
@@ -44,7 +44,7 @@ function before({ api }: RandomRun, at: number): Json | undefined {
  * True for changes allowed after convergence: speakers may write, and a pending Service's message may be refreshed,
  * except where it concerns an explicitly requested address.
  */
-function isExcused(was: Json | undefined, { resource, object }: StoredEvent): boolean {
+function isAllowedChange(was: Json | undefined, { resource, object }: StoredEvent): boolean {
   if (was === undefined || object === undefined) return false;
   if (resource === "virtualips") return withoutHolder(was) === withoutHolder(object);
   const isNamed =
@@ -69,9 +69,9 @@ function withoutHolder(raw: Json): string {
  */
 function requestedAddressMessages(raw: Json): readonly string[] {
   const service = must(parseService(raw));
-  const asked = (service.meta.annotations["berth.dev/ips"] ?? "").split(",").filter((ip) => ip !== "");
+  const requested = (service.meta.annotations["berth.dev/ips"] ?? "").split(",").filter((ip) => ip !== "");
   const parts = berthConditionOf(service)?.message.split("; ") ?? [];
-  return parts.filter((part) => asked.some((ip) => part.startsWith(`${ip} `)));
+  return parts.filter((part) => requested.some((ip) => part.startsWith(`${ip} `)));
 }
 
 /**
@@ -86,11 +86,11 @@ function isStillPending(before: Json, now: Json): boolean {
   return was !== undefined && was === is;
 }
 
-function checkRest(wild: RandomRun): void {
-  const all = services(wild);
+function checkConverged(run: RandomRun): void {
+  const all = services(run);
   const byUid = new Map(all.map((service) => [service.meta.uid, service]));
-  expect(findVipErrors(wild.api)).toEqual([]);
-  for (const vip of vips(wild)) {
+  expect(findVipErrors(run.api)).toEqual([]);
+  for (const vip of vips(run)) {
     expect(vip.meta.deletionTimestamp).toBeUndefined();
     expect({ vip: vip.address, empty: vip.services.length === 0 }).toEqual({
       vip: vip.address,
@@ -101,62 +101,63 @@ function checkRest(wild: RandomRun): void {
       expect({ name, has: listed.includes(vip.address) }).toEqual({ name, has: true });
     }
   }
-  for (const service of all) checkService(wild, service);
-  for (const { meta } of [...pools(wild), ...vips(wild)]) expect(meta.finalizers).toEqual([]);
+  for (const service of all) checkService(run, service);
+  for (const { meta } of [...pools(run), ...vips(run)]) expect(meta.finalizers).toEqual([]);
 }
 
-function checkService(wild: RandomRun, service: Service): void {
+function checkService(run: RandomRun, service: Service): void {
   const { name, deletionTimestamp, finalizers } = service.meta;
   expect(deletionTimestamp).toBeUndefined();
   const own = ownIngress(service);
   for (const ip of own) {
-    const vip = vips(wild).find((one) => one.address === ip);
+    const vip = vips(run).find((one) => one.address === ip);
     expect({ ip, named: vip?.services.some((one) => one.uid === service.meta.uid) }).toEqual({ ip, named: true });
   }
   expect(finalizers).toEqual([]);
   expect({ name, marked: berthConditionOf(service) !== undefined }).toEqual({ name, marked: isOurs(service) });
-  checkConflictReported(wild, service);
-  checkPendingJustified(wild, service);
+  checkConflictReported(run, service);
+  checkPendingJustified(run, service);
 }
 
 /** Checks that each of the incompatible Services on one address reports the conflict. */
-function checkConflictReported(wild: RandomRun, service: Service): void {
-  const says = berthConditionOf(service);
+function checkConflictReported(run: RandomRun, service: Service): void {
+  const condition = berthConditionOf(service);
   for (const ip of ownIngress(service)) {
-    for (const other of services(wild)) {
+    for (const other of services(run)) {
       if (other.meta.uid === service.meta.uid || !ownIngress(other).includes(ip)) continue;
       const collide = other.ports.some((one) => service.ports.some((own) => own.port === one.port));
       const differ = other.externalTrafficPolicy !== service.externalTrafficPolicy;
       const bad = collide || differ;
-      if (bad) expect({ service: service.meta.name, reason: says?.reason }).not.toMatchObject({ reason: "Assigned" });
+      if (bad)
+        expect({ service: service.meta.name, reason: condition?.reason }).not.toMatchObject({ reason: "Assigned" });
     }
   }
 }
 
 /** Checks that a Service without a request is pending only while no pool has an address for it. */
-function checkPendingJustified(wild: RandomRun, service: Service): void {
-  const asks = Object.keys(service.meta.annotations).some((name) => /\/(ips|pool)$/.test(name));
+function checkPendingJustified(run: RandomRun, service: Service): void {
+  const hasRequest = Object.keys(service.meta.annotations).some((name) => /\/(ips|pool)$/.test(name));
   const { "berth.dev/sharing-key": own, "metallb.io/allow-shared-ip": metallb } = service.meta.annotations;
   // Two different keys make the request invalid.
   if (own !== undefined && metallb !== undefined && own !== metallb) return;
-  if (asks || !isOurs(service) || service.ipFamilyPolicy === "RequireDualStack") return;
+  if (hasRequest || !isOurs(service) || service.ipFamilyPolicy === "RequireDualStack") return;
   const has = ownIngress(service);
   const lacking = service.ipFamilies.filter((family) => !has.some((ip) => ip.includes(":") === (family === "IPv6")));
-  const status = fields(fields(wild.api.get("nodes", "n1"))["status"]);
+  const status = fields(fields(run.api.get("nodes", "n1"))["status"]);
   const ofNode = JSON.stringify(status["addresses"] ?? []);
-  const namespace = must(parseNamespace(wild.api.get("namespaces", service.meta.namespace) ?? null));
+  const namespace = must(parseNamespace(run.api.get("namespaces", service.meta.namespace) ?? null));
   const isOpen = (pool: IPPool) =>
     pool.meta.deletionTimestamp === undefined &&
     pool.autoAssign &&
     mayUsePool(pool, service, namespace) &&
-    countHeldAddresses(wild, pool.meta.name, service.meta.namespace) < (pool.quota ?? Number.POSITIVE_INFINITY);
-  const listed = services(wild).flatMap(({ ingress }) => ingress.map(({ ip }) => ip));
+    countHeldAddresses(run, pool.meta.name, service.meta.namespace) < (pool.quota ?? Number.POSITIVE_INFINITY);
+  const listed = services(run).flatMap(({ ingress }) => ingress.map(({ ip }) => ip));
   const free = POSSIBLE_ADDRESSES.filter((text) => {
-    const home = findOwningPool(pools(wild), text);
-    const isFree = !vips(wild).some((vip) => vip.address === text) && !listed.includes(text);
+    const owningPool = findOwningPool(pools(run), text);
+    const isFree = !vips(run).some((vip) => vip.address === text) && !listed.includes(text);
     // No speaker has a Lease in this simulation, so the likely gateway in the Node's subnet stays reserved.
     if (text === "10.0.0.1" && ofNode.includes('"10.0.0.')) return false;
-    return home !== undefined && isOpen(home) && isFree && !ofNode.includes(`"${text}"`);
+    return owningPool !== undefined && isOpen(owningPool) && isFree && !ofNode.includes(`"${text}"`);
   });
   const couldHave = lacking.filter((family) => free.some((text) => text.includes(":") === (family === "IPv6")));
   expect({ service: service.meta.name, couldHave }).toEqual({ service: service.meta.name, couldHave: [] });

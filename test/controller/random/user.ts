@@ -19,93 +19,93 @@ const ANNOTATIONS: readonly JsonObject[] = [
   { "berth.dev/pool": null },
 ];
 
-export function userActs(wild: RandomRun): void {
-  const key = pick(wild, SERVICE_KEYS) ?? "";
-  const found = wild.api.get("services", key);
+export function userActs(run: RandomRun): void {
+  const key = pick(run, SERVICE_KEYS) ?? "";
+  const found = run.api.get("services", key);
   if (found === undefined) {
-    createService(wild, key);
+    createService(run, key);
     return;
   }
   const service = must(parseService(found));
   const path = pathOf(service);
   const changes: readonly (() => void)[] = [
-    () => wild.api.call({ verb: "delete", path }),
+    () => run.api.call({ verb: "delete", path }),
     () => {
       const type = service.type === "LoadBalancer" ? "ClusterIP" : "LoadBalancer";
-      patch(wild, path, { spec: { type } });
-      if (type === "ClusterIP") patch(wild, `${path}/status`, { status: { loadBalancer: null } });
+      patch(run, path, { spec: { type } });
+      if (type === "ClusterIP") patch(run, `${path}/status`, { status: { loadBalancer: null } });
     },
     () => {
-      if (service.ingress.length > 0) patch(wild, `${path}/status`, { status: { loadBalancer: null } });
+      if (service.ingress.length > 0) patch(run, `${path}/status`, { status: { loadBalancer: null } });
     },
-    () => overwrite(wild, service, path),
-    () => patch(wild, path, { spec: { ports: [{ protocol: "TCP", port: 80 + randomBelow(wild, 3) }] } }),
-    () => patch(wild, path, { spec: { externalTrafficPolicy: pick(wild, ["Local", "Cluster"]) } }),
-    () => annotate(wild, service, { "berth.dev/renumber": String(randomBelow(wild, 100)) }),
-    () => changeFamilies(wild, service),
-    () => patch(wild, path, { metadata: { labels: { expose: pick(wild, EXPOSE) } } }),
-    () => annotate(wild, service, pick(wild, ANNOTATIONS) ?? {}),
-    () => annotate(wild, service, pick(wild, ANNOTATIONS) ?? {}),
+    () => overwrite(run, service, path),
+    () => patch(run, path, { spec: { ports: [{ protocol: "TCP", port: 80 + randomBelow(run, 3) }] } }),
+    () => patch(run, path, { spec: { externalTrafficPolicy: pick(run, ["Local", "Cluster"]) } }),
+    () => annotate(run, service, { "berth.dev/renumber": String(randomBelow(run, 100)) }),
+    () => changeFamilies(run, service),
+    () => patch(run, path, { metadata: { labels: { expose: pick(run, EXPOSE) } } }),
+    () => annotate(run, service, pick(run, ANNOTATIONS) ?? {}),
+    () => annotate(run, service, pick(run, ANNOTATIONS) ?? {}),
   ];
-  pick(wild, changes)?.();
+  pick(run, changes)?.();
 }
 
 /** Writes to the status as another controller. It may write anything to a Service of its own class. */
-function overwrite(wild: RandomRun, service: Service, path: string): void {
+function overwrite(run: RandomRun, service: Service, path: string): void {
   const isForeign = service.loadBalancerClass === FOREIGN_CLASS && service.type === "LoadBalancer";
-  const ip = isForeign ? pick(wild, ["10.0.0.2", "10.0.0.4", "fd99::3"]) : FOREIGN_IP;
-  patch(wild, `${path}/status`, { status: { loadBalancer: { ingress: [{ ip }] } } });
+  const ip = isForeign ? pick(run, ["10.0.0.2", "10.0.0.4", "fd99::3"]) : FOREIGN_IP;
+  patch(run, `${path}/status`, { status: { loadBalancer: { ingress: [{ ip }] } } });
 }
 
-function createService(wild: RandomRun, key: string): void {
+function createService(run: RandomRun, key: string): void {
   const [namespace = "", name = ""] = key.split("/");
-  const families = pick(wild, [["IPv4"], ["IPv4"], ["IPv6"], ["IPv4", "IPv6"], ["IPv6", "IPv4"]]) ?? [];
-  const policy = families.length === 1 ? "SingleStack" : pick(wild, ["PreferDualStack", "RequireDualStack"]);
-  const annotations = wild.random() < 0.5 ? { "berth.dev/sharing-key": pick(wild, ["k1", "k2"]) } : {};
-  create(wild, `${CORE}/namespaces/${namespace}/services`, {
-    metadata: { namespace, name, annotations, labels: { expose: pick(wild, EXPOSE) } },
+  const families = pick(run, [["IPv4"], ["IPv4"], ["IPv6"], ["IPv4", "IPv6"], ["IPv6", "IPv4"]]) ?? [];
+  const policy = families.length === 1 ? "SingleStack" : pick(run, ["PreferDualStack", "RequireDualStack"]);
+  const annotations = run.random() < 0.5 ? { "berth.dev/sharing-key": pick(run, ["k1", "k2"]) } : {};
+  create(run, `${CORE}/namespaces/${namespace}/services`, {
+    metadata: { namespace, name, annotations, labels: { expose: pick(run, EXPOSE) } },
     spec: {
       type: "LoadBalancer",
-      ...(wild.random() < 0.1 ? { loadBalancerClass: FOREIGN_CLASS } : {}),
+      ...(run.random() < 0.1 ? { loadBalancerClass: FOREIGN_CLASS } : {}),
       ipFamilies: families,
       ipFamilyPolicy: policy,
-      ports: [{ protocol: "TCP", port: 80 + randomBelow(wild, 3) }],
+      ports: [{ protocol: "TCP", port: 80 + randomBelow(run, 3) }],
       selector: { app: name },
     },
   });
-  noteKeys(wild, must(parseService(wild.api.get("services", key) ?? null)));
+  noteKeys(run, must(parseService(run.api.get("services", key) ?? null)));
 }
 
 /**
  * Annotates a Service. Requesting other addresses or pools, or renumbering, permits one address change. Changing the
  * sharing key permits none.
  */
-function annotate(wild: RandomRun, service: Service, annotations: JsonObject): void {
+function annotate(run: RandomRun, service: Service, annotations: JsonObject): void {
   const { "berth.dev/ips": ips, "berth.dev/pool": pool, "berth.dev/renumber": renumber } = annotations;
   const isOther = typeof renumber === "string" && service.meta.annotations["berth.dev/renumber"] !== renumber;
   for (const family of [4, 6]) {
-    const isAsked = typeof ips === "string" && ips.includes(":") === (family === 6);
-    if (!isAsked && typeof pool !== "string" && !isOther) continue;
+    const isRequested = typeof ips === "string" && ips.includes(":") === (family === 6);
+    if (!isRequested && typeof pool !== "string" && !isOther) continue;
     const key = `${service.meta.uid} ${family}`;
-    wild.wishes.set(key, (wild.wishes.get(key) ?? 0) + 1);
+    run.requestedChanges.set(key, (run.requestedChanges.get(key) ?? 0) + 1);
   }
-  patch(wild, pathOf(service), { metadata: { annotations } });
-  noteKeys(wild, must(parseService(wild.api.get("services", serviceKey(service.meta)) ?? null)));
+  patch(run, pathOf(service), { metadata: { annotations } });
+  noteKeys(run, must(parseService(run.api.get("services", serviceKey(service.meta)) ?? null)));
 }
 
-function changeFamilies(wild: RandomRun, service: Service): void {
-  const dual = { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: pick(wild, ["PreferDualStack", "RequireDualStack"]) };
+function changeFamilies(run: RandomRun, service: Service): void {
+  const dual = { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: pick(run, ["PreferDualStack", "RequireDualStack"]) };
   const single = { ipFamilies: [service.ipFamilies[0] ?? "IPv4"], ipFamilyPolicy: "SingleStack" };
-  patch(wild, pathOf(service), { spec: wild.random() < 0.6 ? dual : single });
+  patch(run, pathOf(service), { spec: run.random() < 0.6 ? dual : single });
 }
 
 function pathOf({ meta }: Service): string {
   return `${CORE}/namespaces/${meta.namespace}/services/${meta.name}`;
 }
 
-function noteKeys(wild: RandomRun, service: Service): void {
+function noteKeys(run: RandomRun, service: Service): void {
   const { annotations, uid } = service.meta;
-  const had = wild.keys.get(uid) ?? new Set<string>();
+  const had = run.keys.get(uid) ?? new Set<string>();
   for (const name of ["berth.dev/sharing-key", "metallb.io/allow-shared-ip"]) had.add(annotations[name] ?? "");
-  wild.keys.set(uid, had);
+  run.keys.set(uid, had);
 }

@@ -43,10 +43,10 @@ export class TestCluster {
 
   readonly #log: Logger;
 
-  /** Starts with one speaker that reports an unrelated subnet, or with no speaker if `isBlind` is set. */
-  constructor({ isBlind = false, log = silentLogger } = {}) {
+  /** Starts with one speaker that reports an unrelated subnet, or with no speaker if `withoutSpeaker` is set. */
+  constructor({ withoutSpeaker = false, log = silentLogger } = {}) {
     this.#log = log;
-    if (!isBlind) this.speaker("n0", ["192.0.2.0/24"]);
+    if (!withoutSpeaker) this.speaker("n0", ["192.0.2.0/24"]);
     this.#process = this.#start();
   }
 
@@ -153,8 +153,8 @@ export class TestCluster {
     });
   }
 
-  service(name: string, wish: ServiceBodyOptions = {}): void {
-    this.#create(`${CORE}/namespaces/${wish.namespace ?? "default"}/services`, serviceBody(name, wish));
+  service(name: string, options: ServiceBodyOptions = {}): void {
+    this.#create(`${CORE}/namespaces/${options.namespace ?? "default"}/services`, serviceBody(name, options));
   }
 
   /** Applies a merge patch to a Service as the user. `null` removes a field. */
@@ -212,14 +212,14 @@ export class TestCluster {
       this.now = wakeAt !== undefined && wakeAt > this.now ? Math.min(wakeAt, until) : until;
       if (this.now === until) this.#process.sweep(this.isSpeakerAlive);
     }
-    throw new Error("the controller does not come to rest");
+    throw new Error("the controller does not converge");
   }
 
   /**
-   * Runs rounds until `isSo` holds and returns their number. In each round the user acts, the watches deliver, idle
+   * Runs rounds until `isDone` holds and returns their number. In each round the user acts, the watches deliver, idle
    * workers start, and every call completes.
    */
-  async countRoundsUntil(isSo: () => boolean, user: () => void = () => {}): Promise<number> {
+  async countRoundsUntil(isDone: () => boolean, user: () => void = () => {}): Promise<number> {
     const { pending } = this.#process;
     for (let turns = 1; turns <= STEPS_MAX; turns++) {
       user();
@@ -230,9 +230,9 @@ export class TestCluster {
         this.#process.proceed(0);
       }
       await settled();
-      if (isSo()) return turns;
+      if (isDone()) return turns;
     }
-    throw new Error("it does not come about");
+    throw new Error("the condition never became true");
   }
 
   /** The addresses in the Service's status, in its order. */
@@ -316,10 +316,10 @@ export class TestCluster {
 
 /** Returns the addresses of several Services, by name. */
 export function addressesOf(
-  scene: TestCluster,
+  cluster: TestCluster,
   ...names: readonly string[]
 ): Readonly<Record<string, readonly string[]>> {
-  return Object.fromEntries(names.map((name) => [name, scene.addresses(name)]));
+  return Object.fromEntries(names.map((name) => [name, cluster.addresses(name)]));
 }
 
 export function count(raw: JsonObject, field: string): number {

@@ -17,7 +17,7 @@ interface Answer {
   readonly error?: { readonly message: string };
 }
 
-export interface DisplayOptions {
+interface DisplayOptions {
   readonly width: number;
   readonly height?: number;
   readonly scheme?: "light" | "dark";

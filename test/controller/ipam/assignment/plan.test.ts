@@ -20,7 +20,7 @@ import { assertNever } from "../../../../lib/runtime/errors.ts";
 import { ip } from "../../../lib/address/text.ts";
 import { assigned, CLEANUP_FINALIZER, poolOf, serviceOf, vipOf } from "../../../objects.ts";
 
-interface Scene {
+interface PlanCase {
   readonly service: Service | undefined;
   readonly key?: string;
   readonly pools?: readonly IPPool[];
@@ -32,18 +32,18 @@ interface Scene {
 
 const FIRST = poolOf("first", ["10.0.0.1-10.0.0.3", "fd99::1-fd99::3"]);
 
-function plan({ service, key, pools = [FIRST], vips = [], others = [], classLess = true }: Scene): Plan {
-  const ledger: Allocations = createAllocations();
+function plan({ service, key, pools = [FIRST], vips = [], others = [], classLess = true }: PlanCase): Plan {
+  const allocations: Allocations = createAllocations();
   const all = pools.reduce((map: Pools, pool) => setPool(map, pool.meta.name, pool), new Map());
-  setPools(ledger, activePools(all));
-  for (const vip of vips) setVip(ledger, vip.meta.name, vip);
+  setPools(allocations, activePools(all));
+  for (const vip of vips) setVip(allocations, vip.meta.name, vip);
   for (const one of [...others, ...(service === undefined ? [] : [service])])
-    setService(ledger, serviceKey(one.meta), one);
+    setService(allocations, serviceKey(one.meta), one);
   const at = key ?? serviceKey(service?.meta ?? { namespace: "default", name: "web" });
   return planService({
     key: at,
     service,
-    context: { allocations: ledger, pools: all, namespaceLabels: () => undefined },
+    context: { allocations: allocations, pools: all, namespaceLabels: () => undefined },
     classLess,
     wallMs: 0,
   });
@@ -94,7 +94,7 @@ const done = { ingress: ["10.0.0.2"], conditions: [assigned("10.0.0.2 from IPPoo
 const published = serviceOf("web", done);
 const full = poolOf("first", ["10.0.0.1/32"]);
 
-const GIVING: readonly (Scene & { name: string; effects: readonly string[]; waiting?: boolean })[] = [
+const ASSIGNING: readonly (PlanCase & { name: string; effects: readonly string[]; waiting?: boolean })[] = [
   {
     name: "allocates the lowest free address: creates the VirtualIP, then writes the Service once",
     service: web,
@@ -193,7 +193,7 @@ const GIVING: readonly (Scene & { name: string; effects: readonly string[]; wait
   },
 ];
 
-const KEEPING: typeof GIVING = [
+const KEEPING: typeof ASSIGNING = [
   {
     name: "removes the finalizer of an earlier version",
     service: serviceOf("web", { ...done, finalizers: [CLEANUP_FINALIZER] }),
@@ -310,7 +310,7 @@ const KEEPING: typeof GIVING = [
   },
 ];
 
-const ASKING: typeof GIVING = [
+const REQUESTING: typeof ASSIGNING = [
   {
     name: "allocates from a requested pool regardless of autoAssign",
     service: serviceOf("web", { annotations: { "berth.dev/pool": "b" } }),
@@ -381,7 +381,7 @@ const ASKING: typeof GIVING = [
   },
 ];
 
-const LACKING: typeof GIVING = [
+const PENDING: typeof ASSIGNING = [
   {
     name: "reports that there is no pool",
     service: web,
@@ -430,7 +430,7 @@ const LACKING: typeof GIVING = [
   },
 ];
 
-const RELEASING: typeof GIVING = [
+const RELEASING: typeof ASSIGNING = [
   {
     name: "cleans up the status, VirtualIP and condition in that order while another finalizer delays deletion",
     service: serviceOf("web", { ...done, deleting: true }),
@@ -500,22 +500,22 @@ const RELEASING: typeof GIVING = [
 ];
 
 describe.each([
-  ["allocating addresses", GIVING],
+  ["allocating addresses", ASSIGNING],
   ["keeping addresses", KEEPING],
-  ["requests", ASKING],
-  ["no address available", LACKING],
+  ["requests", REQUESTING],
+  ["no address available", PENDING],
   ["releasing addresses", RELEASING],
 ])("%s", (_, scenes) => {
-  test.each(scenes)("$name", ({ effects, waiting = false, ...scene }) => {
-    const result = plan(scene);
+  test.each(scenes)("$name", ({ effects, waiting = false, ...cluster }) => {
+    const result = plan(cluster);
     expect(lines(result.effects)).toEqual(effects);
     expect(result.isPending).toBe(waiting);
   });
 });
 
 describe("messages name the problem and the remedy", () => {
-  const messageOf = (scene: Scene): string =>
-    plan(scene)
+  const messageOf = (cluster: PlanCase): string =>
+    plan(cluster)
       .effects.flatMap((effect) => (effect.type === "warn" ? [effect.message] : []))
       .join();
 
@@ -553,43 +553,43 @@ describe("messages name the problem and the remedy", () => {
       { service: serviceOf("web", { families: ["IPv4", "IPv6"], policy: "RequireDualStack" }), pools: [full] },
       "IPv4 address not assigned until the other IP family has one too",
     ],
-  ] as const)("%#: %s", (scene, text) => {
-    expect(messageOf(scene)).toContain(text);
+  ] as const)("%#: %s", (cluster, text) => {
+    expect(messageOf(cluster)).toContain(text);
   });
 });
 
 describe("allocation state", () => {
   test("withholds an address from other plans while its VirtualIP is being created", () => {
-    const ledger = createAllocations();
+    const allocations = createAllocations();
     const pools: Pools = setPool(new Map(), "first", full);
-    setPools(ledger, activePools(pools));
+    setPools(allocations, activePools(pools));
     const planFor = (service: Service) =>
       planService({
         key: serviceKey(service.meta),
         service,
-        context: { allocations: ledger, pools, namespaceLabels: () => undefined },
+        context: { allocations: allocations, pools, namespaceLabels: () => undefined },
         classLess: true,
         wallMs: 0,
       });
-    beginCreation(ledger, ip("10.0.0.1"), "default/web");
+    beginCreation(allocations, ip("10.0.0.1"), "default/web");
     expect(planFor(other).outcome).toBe("not-assigned");
-    expect(endCreation(ledger, ip("10.0.0.1"))).toBe(true);
+    expect(endCreation(allocations, ip("10.0.0.1"))).toBe(true);
     expect(planFor(other).outcome).toBe("assigned");
   });
 
   test("frees an address only when no VirtualIP, status or pending creation refers to it", () => {
-    const ledger = createAllocations();
-    setPools(ledger, activePools(setPool(new Map(), "first", full)));
-    expect(setVip(ledger, "10.0.0.1", vipOf("10.0.0.1", web))).toBe(false);
-    expect(setService(ledger, "default/web", serviceOf("web", { ingress: ["10.0.0.1"] }))).toBe(false);
-    expect(setVip(ledger, "10.0.0.1", undefined)).toBe(false);
-    expect(ownerOf(ledger, ip("10.0.0.1"))).toMatchObject({ type: "claim", claim: { key: "default/web" } });
-    expect(setService(ledger, "default/web", undefined)).toBe(true);
-    expect(ownerOf(ledger, ip("10.0.0.1"))).toEqual({ type: "nobody" });
+    const allocations = createAllocations();
+    setPools(allocations, activePools(setPool(new Map(), "first", full)));
+    expect(setVip(allocations, "10.0.0.1", vipOf("10.0.0.1", web))).toBe(false);
+    expect(setService(allocations, "default/web", serviceOf("web", { ingress: ["10.0.0.1"] }))).toBe(false);
+    expect(setVip(allocations, "10.0.0.1", undefined)).toBe(false);
+    expect(ownerOf(allocations, ip("10.0.0.1"))).toMatchObject({ type: "claim", claim: { key: "default/web" } });
+    expect(setService(allocations, "default/web", undefined)).toBe(true);
+    expect(ownerOf(allocations, ip("10.0.0.1"))).toEqual({ type: "nobody" });
     expect({
-      claims: ledger.claims.size,
-      claimsOf: ledger.claimsByService.size,
-      vipsOf: ledger.vipsByService.size,
+      claims: allocations.claims.size,
+      claimsOf: allocations.claimsByService.size,
+      vipsOf: allocations.vipsByService.size,
     }).toEqual({
       claims: 0,
       claimsOf: 0,

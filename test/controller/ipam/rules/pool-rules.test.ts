@@ -25,26 +25,28 @@ describe("selecting pools by Service labels", () => {
       const name = `p${at}`;
       return must(parseIPPool({ metadata: { name, uid: name, generation: 1, resourceVersion: "1" }, spec }));
     });
-    const ledger = createAllocations();
+    const allocations = createAllocations();
     const known = pools.reduce((all: Pools, pool) => setPool(all, pool.meta.name, pool), new Map());
-    setPools(ledger, activePools(known));
-    const world = { allocations: ledger, namespaceLabels: () => undefined };
+    setPools(allocations, activePools(known));
+    const context = { allocations: allocations, namespaceLabels: () => undefined };
     for (let round = 0; round < 1_000; round++) {
       const labels: Record<string, string> = { "app.kubernetes.io/name": `web-${round}` };
       for (const name of NAMES) if (random() < 0.6) labels[name] = pick(["a", "b", `c${Math.floor(random() * 99)}`]);
-      const { indexSet } = poolOrderFor(world, serviceOf("web", { labels }), undefined);
-      const found = [...intersection(must(indexSet), must(indexSet))].map((at) => ledger.allocator.pools[at]?.name);
-      const all = ledger.allocator.pools.filter(({ access }) => matchesSelector(access.serviceSelector, labels));
+      const { indexSet } = poolOrderFor(context, serviceOf("web", { labels }), undefined);
+      const found = [...intersection(must(indexSet), must(indexSet))].map(
+        (at) => allocations.allocator.pools[at]?.name,
+      );
+      const all = allocations.allocator.pools.filter(({ access }) => matchesSelector(access.serviceSelector, labels));
       expect(found).toEqual(all.map(({ name }) => name));
     }
   });
 
   test("ignores labels that no selector refers to, and does not cache them", () => {
-    const ledger = createAllocations();
+    const allocations = createAllocations();
     const pool = must(parseIPPool({ metadata: { name: "p", uid: "p" }, spec: { addresses: ["10.0.0.0/31"] } }));
-    setPools(ledger, activePools(setPool(new Map(), "p", pool)));
-    const world = { allocations: ledger, namespaceLabels: () => undefined };
-    const orderOf = (name: string) => poolOrderFor(world, serviceOf("web", { labels: { name } }), undefined);
+    setPools(allocations, activePools(setPool(new Map(), "p", pool)));
+    const context = { allocations: allocations, namespaceLabels: () => undefined };
+    const orderOf = (name: string) => poolOrderFor(context, serviceOf("web", { labels: { name } }), undefined);
     expect(orderOf("a")).toBe(orderOf("b"));
   });
 });

@@ -15,7 +15,7 @@ test.each([
   { spec: { bgp: { peers: [] } }, layer2: false, bgp: { peers: [] } },
   { spec: { bgp: { peers: ["a"] }, l2: {} }, layer2: true, bgp: { peers: ["a"] } },
 ])("a pool with $spec", async ({ spec, layer2, bgp }) => {
-  const cluster = new TestCluster({ isBlind: true });
+  const cluster = new TestCluster({ withoutSpeaker: true });
   cluster.pool("first", ["10.0.0.0/29"], spec);
   cluster.service("web");
   await cluster.settle();
@@ -23,7 +23,7 @@ test.each([
   expect([usesLayer2(vip), vip.bgp]).toEqual([layer2, bgp]);
   // Only in layer 2 could the first address be the network address of a subnet that no speaker has reported yet.
   expect(vip.address).toBe(layer2 ? "10.0.0.1" : "10.0.0.0");
-  expect(cluster.process.leaseNotes()[NEXT_ADDRESSES_ANNOTATION]?.includes("first")).toBe(layer2);
+  expect(cluster.process.leaseAnnotations()[NEXT_ADDRESSES_ANNOTATION]?.includes("first")).toBe(layer2);
 });
 
 test("an edit of the pool's bgp block reaches its addresses", async () => {
@@ -98,7 +98,7 @@ test("a dead node blocks the release only until its Lease expires", async () => 
 const AGGREGATE = { prefixLength: { ipv4: 24 }, communities: ["no-export"], med: 0 };
 
 async function aggregatingCluster(): Promise<TestCluster> {
-  const cluster = new TestCluster({ isBlind: true });
+  const cluster = new TestCluster({ withoutSpeaker: true });
   cluster.pool("routed", ["10.0.0.0/25", "10.0.0.128-10.0.1.255"], { bgp: { routes: [AGGREGATE] } });
   cluster.service("web");
   await cluster.settle();

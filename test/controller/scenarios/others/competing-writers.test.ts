@@ -10,72 +10,72 @@ const KEY = { "berth.dev/sharing-key": "edge" };
 const ROUNDS = 30;
 const ROUND_MS = 50;
 
-interface Fight {
+interface OverwriteCase {
   readonly state: string;
   /** Brings the Service `web` into this state. */
-  readonly set: (scene: TestCluster) => Promise<void>;
+  readonly set: (cluster: TestCluster) => Promise<void>;
   readonly has: readonly string[];
   /** The address that the other controller writes. By default it is outside Berth's pools. */
   readonly foreign?: string;
 }
 
 /** Sets up the scenario so that another Service is created before "web". */
-async function comeSecond(scene: TestCluster): Promise<void> {
-  scene.service("first-come");
-  await scene.settle();
-  scene.service("web");
-  await scene.settle();
+async function comeSecond(cluster: TestCluster): Promise<void> {
+  cluster.service("first-come");
+  await cluster.settle();
+  cluster.service("web");
+  await cluster.settle();
 }
 
-const FIGHTS: readonly Fight[] = [
+const OVERWRITE_CASES: readonly OverwriteCase[] = [
   {
     state: "Assigned",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-      scene.service("web");
-      await scene.settle();
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+      cluster.service("web");
+      await cluster.settle();
     },
     has: ["10.0.0.1"],
   },
   {
     state: "PartlyAssigned",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-      scene.service("web", { families: ["IPv4", "IPv6"] });
-      await scene.settle();
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+      cluster.service("web", { families: ["IPv4", "IPv6"] });
+      await cluster.settle();
     },
     has: ["10.0.0.1"],
   },
   {
     state: "RequestNotMet",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-      scene.service("web");
-      await scene.settle();
-      scene.annotate("web", { "berth.dev/pool": "nowhere" });
-      await scene.settle();
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+      cluster.service("web");
+      await cluster.settle();
+      cluster.annotate("web", { "berth.dev/pool": "nowhere" });
+      await cluster.settle();
     },
     has: ["10.0.0.1"],
   },
   {
     state: "SharingConflict",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-      scene.service("web", { annotations: KEY });
-      scene.service("other", { annotations: KEY, ports: [81] });
-      await scene.settle();
-      scene.edit("other", { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } });
-      await scene.settle();
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+      cluster.service("web", { annotations: KEY });
+      cluster.service("other", { annotations: KEY, ports: [81] });
+      await cluster.settle();
+      cluster.edit("other", { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } });
+      await cluster.settle();
     },
     has: ["10.0.0.1"],
   },
   {
     state: "AddressConflict",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-      scene.service("web");
-      await scene.settle();
-      scene.vipStatus("10.0.0.1", {
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+      cluster.service("web");
+      await cluster.settle();
+      cluster.vipStatus("10.0.0.1", {
         holder: { node: "n1", epoch: 1 },
         conditions: [
           {
@@ -87,72 +87,75 @@ const FIGHTS: readonly Fight[] = [
           },
         ],
       });
-      await scene.settle();
+      await cluster.settle();
     },
     has: ["10.0.0.1"],
   },
   {
     state: "PoolExhausted",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1/32"]);
-      await comeSecond(scene);
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1/32"]);
+      await comeSecond(cluster);
     },
     has: [],
     foreign: "10.0.0.1",
   },
   {
     state: "QuotaExceeded",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"], { quota: 1 });
-      await comeSecond(scene);
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"], { quota: 1 });
+      await comeSecond(cluster);
     },
     has: [],
     foreign: "10.0.0.3",
   },
   {
     state: "PoolNotAllowed",
-    set: async (scene) => {
-      scene.pool("first", ["10.0.0.1-10.0.0.3"], { namespaces: ["other"] });
-      scene.service("web");
-      await scene.settle();
+    set: async (cluster) => {
+      cluster.pool("first", ["10.0.0.1-10.0.0.3"], { namespaces: ["other"] });
+      cluster.service("web");
+      await cluster.settle();
     },
     has: [],
   },
 ];
 
-test.each(FIGHTS)("repairs a repeatedly overwritten status at most once a second in state $state", async (fight) => {
-  const scene = new TestCluster();
-  await fight.set(scene);
-  expect(scene.serviceCondition("web")).toMatch(new RegExp(`^${fight.state}: `));
-  const from = scene.api.events.length;
-  let lost = 0;
-  for (let round = 0; round < ROUNDS; round++) {
-    if (scene.addresses("web").join() !== (fight.foreign ?? "203.0.113.9")) {
-      scene.overwriteStatus("web", [fight.foreign ?? "203.0.113.9"]);
-      lost++;
+test.each(OVERWRITE_CASES)(
+  "repairs a repeatedly overwritten status at most once a second in state $state",
+  async (overwriteCase) => {
+    const cluster = new TestCluster();
+    await overwriteCase.set(cluster);
+    expect(cluster.serviceCondition("web")).toMatch(new RegExp(`^${overwriteCase.state}: `));
+    const from = cluster.api.events.length;
+    let lost = 0;
+    for (let round = 0; round < ROUNDS; round++) {
+      if (cluster.addresses("web").join() !== (overwriteCase.foreign ?? "203.0.113.9")) {
+        cluster.overwriteStatus("web", [overwriteCase.foreign ?? "203.0.113.9"]);
+        lost++;
+      }
+      await cluster.settle(ROUND_MS);
     }
-    await scene.settle(ROUND_MS);
-  }
-  // Count only Service writes, since the pool's counters may be written too.
-  const written = scene.writes("services", from) - lost;
-  expect(written).toBeGreaterThanOrEqual(1);
-  expect(written).toBeLessThanOrEqual(2);
-  expect(lost).toBeLessThanOrEqual(3);
-  await scene.settle();
-  expect(scene.addresses("web")).toEqual(fight.has);
-  expect(scene.serviceCondition("web")).toMatch(new RegExp(`^${fight.state}: `));
-});
+    // Count only Service writes, since the pool's counters may be written too.
+    const written = cluster.writes("services", from) - lost;
+    expect(written).toBeGreaterThanOrEqual(1);
+    expect(written).toBeLessThanOrEqual(2);
+    expect(lost).toBeLessThanOrEqual(3);
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(overwriteCase.has);
+    expect(cluster.serviceCondition("web")).toMatch(new RegExp(`^${overwriteCase.state}: `));
+  },
+);
 
 describe("names the other writer in a warning on the Service", () => {
-  const overwritten = async (scene: TestCluster, manager: string, addresses: readonly string[]): Promise<void> => {
+  const overwritten = async (cluster: TestCluster, manager: string, addresses: readonly string[]): Promise<void> => {
     const fieldsV1 = { "f:status": { "f:loadBalancer": { "f:ingress": {} } } };
     const managedFields = addresses.length === 0 ? [] : [{ manager, subresource: "status", fieldsV1 }];
-    scene.edit("web", { metadata: { managedFields } });
-    scene.overwriteStatus("web", addresses);
-    await scene.settle(2_000);
+    cluster.edit("web", { metadata: { managedFields } });
+    cluster.overwriteStatus("web", addresses);
+    await cluster.settle(2_000);
   };
-  const told = (scene: TestCluster): readonly string[] =>
-    scene.warnings.filter(({ reason }) => reason === "StatusOverwritten").map(({ message }) => message);
+  const warningsOf = (cluster: TestCluster): readonly string[] =>
+    cluster.warnings.filter(({ reason }) => reason === "StatusOverwritten").map(({ message }) => message);
 
   test.each([
     ["k3s", /ServiceLB.*--disable=servicelb/],
@@ -163,20 +166,20 @@ describe("names the other writer in a warning on the Service", () => {
     ["cilium-operator-generic", /Cilium.*ciliumloadbalancerippools/],
     ["acme-cloud-controller-manager", /cloud controller manager.*berth\.dev\/l2/],
   ])("names %s immediately, with a remedy", async (manager, message) => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-    scene.service("web");
-    await scene.settle();
-    await overwritten(scene, manager, ["192.168.1.10"]);
-    expect(told(scene)).toEqual([expect.stringMatching(message)]);
-    expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+    cluster.service("web");
+    await cluster.settle();
+    await overwritten(cluster, manager, ["192.168.1.10"]);
+    expect(warningsOf(cluster)).toEqual([expect.stringMatching(message)]);
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
   test("names a program that clears the list by the condition that it also wrote", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-    scene.service("web");
-    await scene.settle();
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+    cluster.service("web");
+    await cluster.settle();
     const fieldsV1 = { "f:status": { "f:conditions": {} } };
     const managedFields = [
       ...["cilium-operator-lb-ipam", "berth-controller"].map((manager) => ({
@@ -186,10 +189,10 @@ describe("names the other writer in a warning on the Service", () => {
       })),
       { manager: "kubectl-edit", fieldsV1: { "f:spec": {} } },
     ];
-    scene.edit("web", { metadata: { managedFields } });
-    scene.overwriteStatus("web", []);
-    await scene.settle(2_000);
-    expect(told(scene)).toEqual([
+    cluster.edit("web", { metadata: { managedFields } });
+    cluster.overwriteStatus("web", []);
+    await cluster.settle(2_000);
+    expect(warningsOf(cluster)).toEqual([
       expect.stringMatching(/Cilium \(field manager "cilium-operator-lb-ipam"\).*its pools/),
     ]);
   });
@@ -198,13 +201,13 @@ describe("names the other writer in a warning on the Service", () => {
     ["an unknown program", ["192.168.1.10"], /"somebody".*stop that program/],
     ["a writer that clears the list and so cannot be identified", [], /clearing the addresses.*--disable=servicelb/],
   ] as const)("reports %s only the second time, since once may be an accident", async (_, addresses, message) => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.3"]);
-    scene.service("web");
-    await scene.settle();
-    await overwritten(scene, "somebody", addresses);
-    expect(told(scene)).toEqual([]);
-    await overwritten(scene, "somebody", addresses);
-    expect(told(scene)).toEqual([expect.stringMatching(message)]);
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
+    cluster.service("web");
+    await cluster.settle();
+    await overwritten(cluster, "somebody", addresses);
+    expect(warningsOf(cluster)).toEqual([]);
+    await overwritten(cluster, "somebody", addresses);
+    expect(warningsOf(cluster)).toEqual([expect.stringMatching(message)]);
   });
 });

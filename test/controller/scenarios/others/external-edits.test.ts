@@ -9,58 +9,58 @@ const RENUMBER = "berth.dev/renumber";
 const PORT_80 = { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } };
 
 async function served(annotations: Readonly<Record<string, string>> = {}, spec: JsonObject = {}): Promise<TestCluster> {
-  const scene = new TestCluster();
-  scene.pool("first", ["10.0.0.1-10.0.0.9"], spec);
-  scene.service("web", { annotations });
-  await scene.settle();
-  return scene;
+  const cluster = new TestCluster();
+  cluster.pool("first", ["10.0.0.1-10.0.0.9"], spec);
+  cluster.service("web", { annotations });
+  await cluster.settle();
+  return cluster;
 }
 
 /** Writes a renumber value into the Service's entry in its VirtualIP, as another client. */
-function mark(scene: TestCluster, renumber: string): void {
-  const services = scene.vips()[0]?.services.map((one) => ({ ...one, renumber })) ?? [];
-  scene.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(services)) } });
+function mark(cluster: TestCluster, renumber: string): void {
+  const services = cluster.vips()[0]?.services.map((one) => ({ ...one, renumber })) ?? [];
+  cluster.editVip("10.0.0.1", { spec: { services: JSON.parse(JSON.stringify(services)) } });
 }
 
-function patchStatus(scene: TestCluster, name: string, status: JsonObject): void {
+function patchStatus(cluster: TestCluster, name: string, status: JsonObject): void {
   const path = `/api/v1/namespaces/default/services/${name}/status`;
-  scene.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify({ status })), patch: "merge" });
+  cluster.api.call({ verb: "patch", path, body: JSON.parse(JSON.stringify({ status })), patch: "merge" });
 }
 
-function ingress(scene: TestCluster): Json | undefined {
-  const status = fields(fields(scene.api.get("services", "default/web"))["status"]);
+function ingress(cluster: TestCluster): Json | undefined {
+  const status = fields(fields(cluster.api.get("services", "default/web"))["status"]);
   return fields(status["loadBalancer"])["ingress"];
 }
 
 /** Sets Berth's condition as an earlier version of the controller wrote it. */
-function withMessage(scene: TestCluster, name: string, message: string): void {
-  const conditions = scene.found(name).conditions.map((one) => ({ ...one, message }));
-  patchStatus(scene, name, { conditions: JSON.parse(JSON.stringify(conditions)) });
+function withMessage(cluster: TestCluster, name: string, message: string): void {
+  const conditions = cluster.found(name).conditions.map((one) => ({ ...one, message }));
+  patchStatus(cluster, name, { conditions: JSON.parse(JSON.stringify(conditions)) });
 }
 
 describe("display fields, and status that a cloud controller would write", () => {
   test.each(["nobody/else", ""])("repairs the SERVICES column of a VirtualIP set to %j", async (usedBy) => {
-    const scene = await served();
-    scene.editVip("10.0.0.1", { spec: { usedBy } });
-    await scene.settle();
-    expect(scene.vips()[0]?.usedBy).toBe("default/web");
+    const cluster = await served();
+    cluster.editVip("10.0.0.1", { spec: { usedBy } });
+    await cluster.settle();
+    expect(cluster.vips()[0]?.usedBy).toBe("default/web");
   });
 
   test("handles ports written into a Service's status", async () => {
-    const scene = await served();
+    const cluster = await served();
     const ports = [{ port: 80, protocol: "TCP", error: "NoSuchThing" }];
-    patchStatus(scene, "web", { loadBalancer: { ingress: [{ ip: "10.0.0.1", ipMode: "VIP", ports }] } });
-    await scene.settle();
-    expect(ingress(scene)).toEqual([{ ip: "10.0.0.1", ipMode: "VIP" }]);
+    patchStatus(cluster, "web", { loadBalancer: { ingress: [{ ip: "10.0.0.1", ipMode: "VIP", ports }] } });
+    await cluster.settle();
+    expect(ingress(cluster)).toEqual([{ ip: "10.0.0.1", ipMode: "VIP" }]);
   });
 
   test("preserves another controller's status entries when Berth releases its address", async () => {
-    const scene = await served();
+    const cluster = await served();
     const others = { ip: "192.0.2.9", ports: [{ port: 80, protocol: "TCP" }] };
-    scene.edit("web", { spec: { loadBalancerClass: "example.com/lb" } });
-    patchStatus(scene, "web", { loadBalancer: { ingress: [{ ip: "10.0.0.1" }, others] } });
-    await scene.settle();
-    expect(ingress(scene)).toEqual([others]);
+    cluster.edit("web", { spec: { loadBalancerClass: "example.com/lb" } });
+    patchStatus(cluster, "web", { loadBalancer: { ingress: [{ ip: "10.0.0.1" }, others] } });
+    await cluster.settle();
+    expect(ingress(cluster)).toEqual([others]);
   });
 });
 
@@ -69,101 +69,101 @@ describe("recorded values of berth.dev/renumber", () => {
     { name: "a Service that was never renumbered", annotations: {}, stays: "" },
     { name: "a Service that was already renumbered", annotations: { [RENUMBER]: "today" }, stays: "today" },
   ])("reverts an edited value in the VirtualIP without renumbering: $name", async ({ annotations, stays }) => {
-    const scene = await served(annotations);
+    const cluster = await served(annotations);
     for (const text of ["evil", ""]) {
-      mark(scene, text);
-      await scene.settle();
-      expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
-      expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(stays);
-      scene.restart();
+      mark(cluster, text);
+      await cluster.settle();
+      expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+      expect(cluster.vips()[0]?.services[0]?.renumber ?? "").toBe(stays);
+      cluster.restart();
     }
-    scene.annotate("web", { [RENUMBER]: "tomorrow" });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
+    cluster.annotate("web", { [RENUMBER]: "tomorrow" });
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.2"]);
   });
 
   test("does not renumber when the record on the Service is removed or edited", async () => {
-    const scene = await served({ [RENUMBER]: "today, (at) noon; 100 %" });
-    expect(scene.serviceCondition("web")).toBe(
+    const cluster = await served({ [RENUMBER]: "today, (at) noon; 100 %" });
+    expect(cluster.serviceCondition("web")).toBe(
       "Assigned: 10.0.0.1 from IPPool first (renumber today%2C%20%28at%29%20noon%3B%20100%20%25)",
     );
-    for (const meddle of [
-      () => patchStatus(scene, "web", { conditions: null }),
-      () => withMessage(scene, "web", "10.0.0.1 from IPPool first (renumber evil)"),
+    for (const edit of [
+      () => patchStatus(cluster, "web", { conditions: null }),
+      () => withMessage(cluster, "web", "10.0.0.1 from IPPool first (renumber evil)"),
     ]) {
-      meddle();
-      await scene.settle();
-      expect(scene.serviceCondition("web")).toMatch(/^Assigned: 10.0.0.1 from IPPool first \(renumber today/);
+      edit();
+      await cluster.settle();
+      expect(cluster.serviceCondition("web")).toMatch(/^Assigned: 10.0.0.1 from IPPool first \(renumber today/);
     }
-    patchStatus(scene, "web", { conditions: null, loadBalancer: null });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
+    patchStatus(cluster, "web", { conditions: null, loadBalancer: null });
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
   test.each([
     { name: "the first request", annotations: {}, stays: "", noted: "" },
     { name: "a later request", annotations: { [RENUMBER]: "one" }, stays: "one", noted: " (renumber one)" },
   ])("keeps a renumber request pending whatever happens to the VirtualIP: $name", async (had) => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1/32"]);
-    scene.service("web", { annotations: had.annotations });
-    await scene.settle();
-    scene.annotate("web", { [RENUMBER]: "two; (at) noon" });
-    await scene.settle();
-    for (const meddle of [
-      () => mark(scene, "three"),
-      () => mark(scene, "two; (at) noon"),
-      () => scene.editVip("10.0.0.1", { spec: { services: [] } }),
-      () => scene.deleteVip("10.0.0.1"),
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1/32"]);
+    cluster.service("web", { annotations: had.annotations });
+    await cluster.settle();
+    cluster.annotate("web", { [RENUMBER]: "two; (at) noon" });
+    await cluster.settle();
+    for (const edit of [
+      () => mark(cluster, "three"),
+      () => mark(cluster, "two; (at) noon"),
+      () => cluster.editVip("10.0.0.1", { spec: { services: [] } }),
+      () => cluster.deleteVip("10.0.0.1"),
     ]) {
-      meddle();
-      await scene.settle();
-      expect(scene.vips()[0]?.services[0]?.renumber ?? "").toBe(had.stays);
+      edit();
+      await cluster.settle();
+      expect(cluster.vips()[0]?.services[0]?.renumber ?? "").toBe(had.stays);
       const waits = "berth.dev/renumber two%3B%20%28at%29%20noon waits: No free IPv4 addresses";
-      expect(scene.serviceCondition("web")).toContain(
+      expect(cluster.serviceCondition("web")).toContain(
         `RequestNotMet: 10.0.0.1 from IPPool first${had.noted}; ${waits}`,
       );
-      scene.restart();
+      cluster.restart();
     }
-    scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
+    cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.2"] });
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.2"]);
   });
 
   test.each([
-    { name: "unchanged", meddle: () => {} },
-    { name: "with the VirtualIP deleted first", meddle: (scene: TestCluster) => scene.deleteVip("10.0.0.1") },
-  ])("accepts objects from a version that recorded the value only in the VirtualIP: $name", async ({ meddle }) => {
-    const scene = await served({ [RENUMBER]: "today" });
-    withMessage(scene, "web", "10.0.0.1 from IPPool first");
-    meddle(scene);
-    scene.restart();
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first (renumber today)");
+    { name: "unchanged", edit: () => {} },
+    { name: "with the VirtualIP deleted first", edit: (cluster: TestCluster) => cluster.deleteVip("10.0.0.1") },
+  ])("accepts objects from a version that recorded the value only in the VirtualIP: $name", async ({ edit }) => {
+    const cluster = await served({ [RENUMBER]: "today" });
+    withMessage(cluster, "web", "10.0.0.1 from IPPool first");
+    edit(cluster);
+    cluster.restart();
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.serviceCondition("web")).toBe("Assigned: 10.0.0.1 from IPPool first (renumber today)");
   });
 
   test("ignores renumber for an explicitly requested address, even after that request is removed", async () => {
-    const scene = await served({ "berth.dev/ips": "10.0.0.5" });
-    scene.annotate("web", { [RENUMBER]: "today" });
-    await scene.settle();
-    scene.annotate("web", { "berth.dev/ips": null });
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.5 of first: default/web"]);
-    scene.annotate("web", { [RENUMBER]: "tomorrow" });
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    const cluster = await served({ "berth.dev/ips": "10.0.0.5" });
+    cluster.annotate("web", { [RENUMBER]: "today" });
+    await cluster.settle();
+    cluster.annotate("web", { "berth.dev/ips": null });
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.5 of first: default/web"]);
+    cluster.annotate("web", { [RENUMBER]: "tomorrow" });
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
   });
 
   test("still assigns an address in two writes when the annotation is set", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
-    await scene.settle();
-    const from = scene.api.events.length;
-    scene.service("web", { annotations: { [RENUMBER]: "today" } });
-    await scene.settle();
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
+    await cluster.settle();
+    const from = cluster.api.events.length;
+    cluster.service("web", { annotations: { [RENUMBER]: "today" } });
+    await cluster.settle();
     // The first of the two Service writes is its creation.
-    expect([scene.writes("services", from), scene.writes("virtualips", from)]).toEqual([2, 1]);
+    expect([cluster.writes("services", from), cluster.writes("virtualips", from)]).toEqual([2, 1]);
   });
 });
 
@@ -177,78 +177,78 @@ describe("Services that became incompatible keep their shared address when the V
     { ...one, name: `${one.name} of the newer Service changed`, who: "b" },
     { ...one, name: `${one.name} of the older Service changed`, who: "a" },
   ]);
-  const LOSSES: readonly (readonly [string, (scene: TestCluster) => void])[] = [
-    ["deleted", (scene) => scene.deleteVip("10.0.0.1")],
+  const LOSSES: readonly (readonly [string, (cluster: TestCluster) => void])[] = [
+    ["deleted", (cluster) => cluster.deleteVip("10.0.0.1")],
     [
       "deleted with the finalizer of an earlier version",
-      (scene) => {
-        scene.editVip("10.0.0.1", { metadata: { finalizers: ["berth.dev/held"] } });
-        scene.deleteVip("10.0.0.1");
+      (cluster) => {
+        cluster.editVip("10.0.0.1", { metadata: { finalizers: ["berth.dev/held"] } });
+        cluster.deleteVip("10.0.0.1");
       },
     ],
-    ["emptied", (scene) => scene.editVip("10.0.0.1", { spec: { services: [] } })],
+    ["emptied", (cluster) => cluster.editVip("10.0.0.1", { spec: { services: [] } })],
   ];
 
   test.each(cases.flatMap((one) => LOSSES.map(([how, lose]) => ({ ...one, how, lose }))))(
     "$name, VirtualIP $how",
     async ({ change, who, lose }) => {
-      const scene = new TestCluster();
-      scene.pool("first", ["10.0.0.1-10.0.0.9"]);
+      const cluster = new TestCluster();
+      cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
       for (const [name, port] of [
         ["a", 80],
         ["b", 81],
         ["c", 82],
       ] as const) {
-        scene.service(name, { annotations: KEY, ports: [who === "a" && name !== "c" ? 161 - port : port] });
-        await scene.settle();
+        cluster.service(name, { annotations: KEY, ports: [who === "a" && name !== "c" ? 161 - port : port] });
+        await cluster.settle();
       }
-      scene.edit(who, change);
-      await scene.settle();
+      cluster.edit(who, change);
+      await cluster.settle();
       for (const isNew of [false, true]) {
-        lose(scene);
-        if (isNew) scene.restart();
-        await scene.settle();
+        lose(cluster);
+        if (isNew) cluster.restart();
+        await cluster.settle();
         const all = ["10.0.0.1"];
-        expect(addressesOf(scene, "a", "b", "c")).toEqual({ a: all, b: all, c: all });
-        expect(scene.vips().map((vip) => vip.services.map((one) => one.name).sort())).toEqual([["a", "b", "c"]]);
-        expect(scene.serviceCondition(who)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
+        expect(addressesOf(cluster, "a", "b", "c")).toEqual({ a: all, b: all, c: all });
+        expect(cluster.vips().map((vip) => vip.services.map((one) => one.name).sort())).toEqual([["a", "b", "c"]]);
+        expect(cluster.serviceCondition(who)).toMatch(/^SharingConflict: 10.0.0.1 from IPPool first \(shared\); /);
       }
-      expect(scene.warnings.filter(({ reason }) => reason === "AddressLost")).toEqual([]);
+      expect(cluster.warnings.filter(({ reason }) => reason === "AddressLost")).toEqual([]);
     },
   );
 
   test("removes the shared note when the Services are compatible again or only one is left", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
     for (const [name, port] of [
       ["a", 80],
       ["b", 81],
     ] as const) {
-      scene.service(name, { annotations: KEY, ports: [port] });
-      await scene.settle();
+      cluster.service(name, { annotations: KEY, ports: [port] });
+      await cluster.settle();
     }
     const assigned = "Assigned: 10.0.0.1 from IPPool first";
-    scene.edit("b", NO_KEY);
-    await scene.settle();
-    scene.annotate("b", KEY);
-    await scene.settle();
-    expect([scene.serviceCondition("a"), scene.serviceCondition("b")]).toEqual([assigned, assigned]);
-    scene.edit("b", NO_KEY);
-    await scene.settle();
-    scene.delete("b");
-    await scene.settle();
-    expect(scene.serviceCondition("a")).toBe(assigned);
+    cluster.edit("b", NO_KEY);
+    await cluster.settle();
+    cluster.annotate("b", KEY);
+    await cluster.settle();
+    expect([cluster.serviceCondition("a"), cluster.serviceCondition("b")]).toEqual([assigned, assigned]);
+    cluster.edit("b", NO_KEY);
+    await cluster.settle();
+    cluster.delete("b");
+    await cluster.settle();
+    expect(cluster.serviceCondition("a")).toBe(assigned);
   });
 
   test("does not share because of a copied status, and warns that Service even without a VirtualIP", async () => {
-    const scene = await served();
-    const { status } = JSON.parse(JSON.stringify(scene.api.get("services", "default/web")));
-    scene.service("copy");
-    patchStatus(scene, "copy", status);
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(addressesOf(scene, "web", "copy")).toEqual({ web: ["10.0.0.1"], copy: ["10.0.0.2"] });
-    expect(scene.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
+    const cluster = await served();
+    const { status } = JSON.parse(JSON.stringify(cluster.api.get("services", "default/web")));
+    cluster.service("copy");
+    patchStatus(cluster, "copy", status);
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(addressesOf(cluster, "web", "copy")).toEqual({ web: ["10.0.0.1"], copy: ["10.0.0.2"] });
+    expect(cluster.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
       expect.stringMatching(
         /^AddressLost: 10.0.0.1 belongs to default\/web according to its .*\. This Service now has 10.0.0.2$/,
       ),
@@ -258,18 +258,18 @@ describe("Services that became incompatible keep their shared address when the V
 
 describe("what a recreated VirtualIP retains", () => {
   test("remembers that the address was in use, so a foreign host is reported and the address is kept", async () => {
-    const scene = await served();
-    expect(scene.vips()[0]?.inUseBefore).toBeUndefined();
-    scene.vipStatus("10.0.0.1", { holder: { node: "", epoch: 2 } });
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(scene.vips()).toMatchObject([{ inUseBefore: true, holder: undefined }]);
-    reportForeignHost(scene, "10.0.0.1");
+    const cluster = await served();
+    expect(cluster.vips()[0]?.inUseBefore).toBeUndefined();
+    cluster.vipStatus("10.0.0.1", { holder: { node: "", epoch: 2 } });
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(cluster.vips()).toMatchObject([{ inUseBefore: true, holder: undefined }]);
+    reportForeignHost(cluster, "10.0.0.1");
     // The flag survives unrelated writes.
-    scene.edit("web", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.serviceCondition("web")).toMatch(
+    cluster.edit("web", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.serviceCondition("web")).toMatch(
       /^AddressConflict: 10.0.0.1 from IPPool first; .* and is not announced\. /,
     );
   });
@@ -277,33 +277,33 @@ describe("what a recreated VirtualIP retains", () => {
   const RULES = { l2: { interfaces: ["eth7"] } };
 
   test("keeps the l2 rules of an invalid pool, even if this controller never saw it valid", async () => {
-    const scene = await served({}, RULES);
-    scene.editPool("first", { addresses: ["10.0.0.9-10.0.0.1"] });
-    scene.restart();
-    await scene.settle();
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
+    const cluster = await served({}, RULES);
+    cluster.editPool("first", { addresses: ["10.0.0.9-10.0.0.1"] });
+    cluster.restart();
+    await cluster.settle();
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
   });
 
   test("keeps the l2 rules of a pool that is being deleted, while it exists", async () => {
-    const scene = await served({}, RULES);
-    scene.editPoolMeta("first", { finalizers: ["example.com/hold"] });
-    scene.deletePool("first");
-    await scene.settle();
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(scene.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
+    const cluster = await served({}, RULES);
+    cluster.editPoolMeta("first", { finalizers: ["example.com/hold"] });
+    cluster.deletePool("first");
+    await cluster.settle();
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(cluster.vips()[0]?.l2.interfaces).toEqual(["eth7"]);
   });
 
   test("drops the l2 rules of a deleted pool and keeps the address", async () => {
-    const scene = await served({}, RULES);
-    scene.deletePool("first");
-    await scene.settle();
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
-    expect(scene.vips()[0]?.l2.interfaces).toEqual([]);
+    const cluster = await served({}, RULES);
+    cluster.deletePool("first");
+    await cluster.settle();
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/web"]);
+    expect(cluster.vips()[0]?.l2.interfaces).toEqual([]);
   });
 });

@@ -15,48 +15,50 @@ const MISSPELT = Object.fromEntries(
 /**
  * The annotations of the noisy tenant's Services. Every request is different, and they exceed what the tenant may have.
  */
-const wish = (at: number): Readonly<Record<string, string>> => {
+const annotationsOf = (at: number): Readonly<Record<string, string>> => {
   const nonce = String(at);
   return at % 2 === 0 ? { "berth.dev/renumber": nonce } : { "berth.dev/pool": `pool-${nonce}-${"x".repeat(240)}` };
 };
 
 test("serves another tenant without delay while thousands of Services keep changing", async () => {
-  const scene = new TestCluster();
-  scene.pool("first", ["10.0.0.0/16"], { quota: 10 });
-  await scene.settle();
+  const cluster = new TestCluster();
+  cluster.pool("first", ["10.0.0.0/16"], { quota: 10 });
+  await cluster.settle();
   const serve = (name: string, user?: () => void): Promise<number> => {
-    scene.service(name, { namespace: "quiet" });
-    return scene.countRoundsUntil(() => scene.addresses(name, "quiet").length > 0, user);
+    cluster.service(name, { namespace: "quiet" });
+    return cluster.countRoundsUntil(() => cluster.addresses(name, "quiet").length > 0, user);
   };
   const alone = await serve("before");
-  for (let at = 0; at < SERVICES; at++) scene.service(`s${at}`, { namespace: "loud", annotations: wish(at) });
+  for (let at = 0; at < SERVICES; at++)
+    cluster.service(`s${at}`, { namespace: "loud", annotations: annotationsOf(at) });
   const turns: number[] = [];
   let changes = SERVICES;
   const flood = (): void => {
-    for (let count = 0; count < 50; count++) scene.annotate(`s${++changes % SERVICES}`, wish(changes), "loud");
+    for (let count = 0; count < 50; count++)
+      cluster.annotate(`s${++changes % SERVICES}`, annotationsOf(changes), "loud");
   };
   for (let turn = 0; turn < 40; turn++) {
-    await scene.countRoundsUntil(() => true, flood);
+    await cluster.countRoundsUntil(() => true, flood);
     if (turn % 10 === 0) turns.push(await serve(`s${turn}`, flood));
   }
   expect(turns).toEqual(turns.map(() => alone));
-  const had = scene.vips().flatMap(({ services }) => services.filter(({ namespace }) => namespace === "loud"));
+  const had = cluster.vips().flatMap(({ services }) => services.filter(({ namespace }) => namespace === "loud"));
   expect(had.length).toBeLessThanOrEqual(10);
 });
 
 test("assigns a freed address to the oldest Service, and the next one to a different tenant", async () => {
-  const scene = new TestCluster();
-  scene.pool("first", ["10.0.0.1-10.0.0.2"]);
-  for (const name of ["a", "b"]) scene.service(name);
-  await scene.settle();
+  const cluster = new TestCluster();
+  cluster.pool("first", ["10.0.0.1-10.0.0.2"]);
+  for (const name of ["a", "b"]) cluster.service(name);
+  await cluster.settle();
   // Make every request different, so that the queue cannot skip identical ones.
-  for (let at = 0; at < 100; at++) scene.service(`s${at}`, { namespace: "loud", labels: { at: String(at) } });
-  scene.service("web", { namespace: "quiet" });
-  await scene.settle();
-  for (const name of ["a", "b"]) scene.delete(name);
-  await scene.settle();
+  for (let at = 0; at < 100; at++) cluster.service(`s${at}`, { namespace: "loud", labels: { at: String(at) } });
+  cluster.service("web", { namespace: "quiet" });
+  await cluster.settle();
+  for (const name of ["a", "b"]) cluster.delete(name);
+  await cluster.settle();
   expect(
-    scene
+    cluster
       .vipTable()
       .map((line) => line.split(": ")[1])
       .sort(),
@@ -70,14 +72,14 @@ describe("very large annotations", () => {
     ["thousands of addresses", { "berth.dev/ips": MANY }],
     ["thousands of misspelt annotations", MISSPELT],
   ])("%s: caches little of it and names the mistake", async (_, annotations) => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.0/24"]);
-    scene.service("web", { annotations });
-    await scene.settle();
-    const kept = parseServiceWithRelevantAnnotations(scene.api.get("services", "default/web") ?? null);
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.0/24"]);
+    cluster.service("web", { annotations });
+    await cluster.settle();
+    const kept = parseServiceWithRelevantAnnotations(cluster.api.get("services", "default/web") ?? null);
     expect(JSON.stringify(kept?.meta.annotations).length).toBeLessThan(5_000);
     const isOthers = "example.com/notes" in annotations;
-    const told = scene.warnings.map(({ reason }) => reason);
-    expect(told).toEqual(isOthers ? [] : [expect.stringMatching(/^(PoolNotFound|BadRequest|UnknownAnnotation)$/)]);
+    const reasons = cluster.warnings.map(({ reason }) => reason);
+    expect(reasons).toEqual(isOthers ? [] : [expect.stringMatching(/^(PoolNotFound|BadRequest|UnknownAnnotation)$/)]);
   });
 });

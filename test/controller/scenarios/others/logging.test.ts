@@ -11,53 +11,55 @@ import { TestCluster } from "../test-cluster.ts";
 function logged(level: LogLevel) {
   const lines: string[] = [];
   const log = createLogger({ name: "c", level, sink: { write: (line) => lines.push(line) } });
-  const scene = new TestCluster({ log });
-  const clock = { monotonicMs: () => scene.now, wallMs: () => scene.now };
+  const cluster = new TestCluster({ log });
+  const clock = { monotonicMs: () => cluster.now, wallMs: () => cluster.now };
   const warn = createWarningSender({ api: clientOf(async () => ({})), clock, log, instance: "pod" });
   /** Returns `reason object: message` for each line logged since the last call. */
-  const said = async (): Promise<readonly string[]> => {
-    await scene.settle();
-    for (const warning of scene.warnings.splice(0)) warn(warning);
+  const takeLogLines = async (): Promise<readonly string[]> => {
+    await cluster.settle();
+    for (const warning of cluster.warnings.splice(0)) warn(warning);
     const parsed = lines.splice(0).map((line) => JSON.parse(line));
     return parsed.map((one) => `${one.reason} ${one.service ?? one.object ?? one.address}: ${one.msg}`);
   };
-  return { scene, said, lines, warn };
+  return { cluster, takeLogLines, lines, warn };
 }
 
 test("logs when an address is assigned, refused, changed, released and freed", async () => {
-  const { scene, said } = logged("info");
-  scene.pool("first", ["10.0.0.1-10.0.0.2"]);
-  scene.service("web");
-  expect(await said()).toEqual(["Assigned default/web: 10.0.0.1 from IPPool first"]);
-  scene.service("db", { annotations: { "berth.dev/ips": "10.0.0.1" } });
-  expect(await said()).toEqual([expect.stringMatching(/^AddressInUse db: 10\.0\.0\.1 is in use by default\/web/)]);
-  scene.annotate("web", { "berth.dev/renumber": "1" });
-  const moved = await said();
+  const { cluster, takeLogLines } = logged("info");
+  cluster.pool("first", ["10.0.0.1-10.0.0.2"]);
+  cluster.service("web");
+  expect(await takeLogLines()).toEqual(["Assigned default/web: 10.0.0.1 from IPPool first"]);
+  cluster.service("db", { annotations: { "berth.dev/ips": "10.0.0.1" } });
+  expect(await takeLogLines()).toEqual([
+    expect.stringMatching(/^AddressInUse db: 10\.0\.0\.1 is in use by default\/web/),
+  ]);
+  cluster.annotate("web", { "berth.dev/renumber": "1" });
+  const moved = await takeLogLines();
   expect(moved).toContain("Assigned default/web: 10.0.0.2 from IPPool first (renumber 1)");
   expect(moved).toContain("released 10.0.0.1: Released address");
   expect(moved).toContain("Assigned default/db: 10.0.0.1 from IPPool first");
-  scene.edit("db", { spec: { type: "ClusterIP" } });
-  expect(await said()).toEqual([
+  cluster.edit("db", { spec: { type: "ClusterIP" } });
+  expect(await takeLogLines()).toEqual([
     "released default/db: Service is no longer managed by Berth",
     "released 10.0.0.1: Released address",
   ]);
-  scene.delete("web");
-  expect(await said()).toEqual(["released 10.0.0.2: Released address"]);
+  cluster.delete("web");
+  expect(await takeLogLines()).toEqual(["released 10.0.0.2: Released address"]);
 });
 
 test("logs the outcome of every reconcile at debug level, without private Service data", async () => {
-  const { scene, said, lines, warn } = logged("debug");
-  scene.pool("first", ["10.0.0.1/32"]);
+  const { cluster, takeLogLines, lines, warn } = logged("debug");
+  cluster.pool("first", ["10.0.0.1/32"]);
   const secret = "hunter2";
   const applied = { "kubectl.kubernetes.io/last-applied-configuration": secret, "example.com/password": secret };
-  scene.service("web", { annotations: applied, labels: { owner: secret }, selector: { app: secret } });
-  scene.service("db", { annotations: { ...applied, "berth.dev/ipz": secret } });
-  await scene.settle();
-  scene.delete("web");
-  await scene.settle();
-  for (const warning of scene.warnings) warn(warning);
+  cluster.service("web", { annotations: applied, labels: { owner: secret }, selector: { app: secret } });
+  cluster.service("db", { annotations: { ...applied, "berth.dev/ipz": secret } });
+  await cluster.settle();
+  cluster.delete("web");
+  await cluster.settle();
+  for (const warning of cluster.warnings) warn(warning);
   expect(lines.join("")).toContain('"service":"default/web","outcome":"assigned"');
   expect(lines.join("")).toContain("PoolExhausted");
   expect(lines.join("")).not.toContain(secret);
-  await said();
+  await takeLogLines();
 });

@@ -4,12 +4,12 @@ import { expect, test } from "@jest/globals";
 import type { ServiceBodyOptions } from "../../../objects.ts";
 import { TestCluster } from "../test-cluster.ts";
 
-async function served(wish: ServiceBodyOptions = {}): Promise<TestCluster> {
-  const scene = new TestCluster();
-  scene.pool("lan", ["10.0.0.1-10.0.0.5", "fd0a::1-fd0a::5"]);
-  scene.service("web", wish);
-  await scene.settle();
-  return scene;
+async function served(options: ServiceBodyOptions = {}): Promise<TestCluster> {
+  const cluster = new TestCluster();
+  cluster.pool("lan", ["10.0.0.1-10.0.0.5", "fd0a::1-fd0a::5"]);
+  cluster.service("web", options);
+  await cluster.settle();
+  return cluster;
 }
 
 test.each([
@@ -18,42 +18,42 @@ test.each([
   ["IPv6", ["10.0.0.2", "fd0a::2"]],
   ["2026-01-01T00:00:00.000Z", ["10.0.0.2", "fd0a::2"]],
 ])("berth.dev/renumber: %s leads to %j, once", async (value, addresses) => {
-  const scene = await served({ families: ["IPv4", "IPv6"], policy: "RequireDualStack" });
-  scene.annotate("web", { "berth.dev/renumber": value });
-  await scene.settle();
-  scene.restart();
-  await scene.settle();
-  expect(scene.addresses("web")).toEqual(addresses);
+  const cluster = await served({ families: ["IPv4", "IPv6"], policy: "RequireDualStack" });
+  cluster.annotate("web", { "berth.dev/renumber": value });
+  await cluster.settle();
+  cluster.restart();
+  await cluster.settle();
+  expect(cluster.addresses("web")).toEqual(addresses);
   // An older controller would renumber every family that has not recorded the value.
-  expect(scene.vips().map(({ services }) => services[0]?.renumber)).toEqual([value, value]);
+  expect(cluster.vips().map(({ services }) => services[0]?.renumber)).toEqual([value, value]);
 });
 
 const HOUR_MS = 3_600_000;
-const takeWarnings = (scene: TestCluster) =>
-  scene.warnings.splice(0).map(({ reason, message }) => `${reason}: ${message}`);
+const takeWarnings = (cluster: TestCluster) =>
+  cluster.warnings.splice(0).map(({ reason, message }) => `${reason}: ${message}`);
 
 test("after a range is corrected the address stays, and events give the command until it is run", async () => {
-  const scene = await served();
+  const cluster = await served();
   const condition = { type: "Announced", status: "False", reason: "NoInterface", message: "set l2.interfaces" };
-  scene.vipStatus("10.0.0.1", { conditions: [condition] });
-  scene.editPool("lan", { addresses: ["10.9.0.1"] });
+  cluster.vipStatus("10.0.0.1", { conditions: [condition] });
+  cluster.editPool("lan", { addresses: ["10.9.0.1"] });
   for (const waitMs of [10_000, HOUR_MS]) {
-    await scene.settle(waitMs);
-    expect(takeWarnings(scene)).toEqual([
+    await cluster.settle(waitMs);
+    expect(takeWarnings(cluster)).toEqual([
       'AddressOutsidePool: 10.0.0.1 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan',
     ]);
   }
-  expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-  scene.annotate("web", { "berth.dev/renumber": "1" });
-  await scene.settle(HOUR_MS);
-  expect([scene.addresses("web"), takeWarnings(scene)]).toEqual([["10.9.0.1"], []]);
+  expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
+  cluster.annotate("web", { "berth.dev/renumber": "1" });
+  await cluster.settle(HOUR_MS);
+  expect([cluster.addresses("web"), takeWarnings(cluster)]).toEqual([["10.9.0.1"], []]);
 });
 
 test("the event mentions a deleted pool, and a request that would defeat the command", async () => {
-  const scene = await served({ loadBalancerIP: "10.0.0.3" });
-  scene.deletePool("lan");
-  await scene.settle();
-  expect(takeWarnings(scene)).toEqual([
+  const cluster = await served({ loadBalancerIP: "10.0.0.3" });
+  cluster.deletePool("lan");
+  await cluster.settle();
+  expect(takeWarnings(cluster)).toEqual([
     expect.stringContaining('"lan", which was deleted: default/web requests this address explicitly'),
   ]);
 });

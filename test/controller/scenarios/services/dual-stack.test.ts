@@ -8,91 +8,96 @@ const SIX_FIRST = ["IPv6", "IPv4"] as const;
 
 describe("PreferDualStack", () => {
   test("prefers a dual-stack pool to single-family pools", async () => {
-    const scene = new TestCluster();
-    scene.pool("a-four", ["10.0.0.1/32"]);
-    scene.pool("b-six", ["fd99::1/128"]);
-    scene.pool("c-both", ["10.0.1.1/32", "fd99::1:1/128"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.1.1", "fd99::1:1"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("a-four", ["10.0.0.1/32"]);
+    createCluster.pool("b-six", ["fd99::1/128"]);
+    createCluster.pool("c-both", ["10.0.1.1/32", "fd99::1:1/128"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.1.1", "fd99::1:1"]);
   });
 
   test("assigns IPv4 from an IPv4-only pool and explains the missing family", async () => {
-    const scene = new TestCluster();
-    scene.pool("four", ["10.0.0.1/32"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
-    expect(scene.serviceCondition("web")).toMatch(
+    const createCluster = new TestCluster();
+    createCluster.pool("four", ["10.0.0.1/32"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.1"]);
+    expect(createCluster.serviceCondition("web")).toMatch(
       /^PartlyAssigned: 10.0.0.1 from IPPool four; No IPPool .* has IPv6 addresses/,
     );
   });
 
   test("assigns one address from each of two single-family pools, in the order of ipFamilies", async () => {
-    const scene = new TestCluster();
-    scene.pool("four", ["10.0.0.1-10.0.0.9"]);
-    scene.pool("six", ["fd99::1-fd99::9"]);
-    scene.service("four-first", { families: BOTH });
-    scene.service("six-first", { families: SIX_FIRST });
-    await scene.settle();
-    expect(scene.addresses("four-first")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(scene.addresses("six-first")).toEqual(["fd99::2", "10.0.0.2"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("four", ["10.0.0.1-10.0.0.9"]);
+    createCluster.pool("six", ["fd99::1-fd99::9"]);
+    createCluster.service("four-first", { families: BOTH });
+    createCluster.service("six-first", { families: SIX_FIRST });
+    await createCluster.settle();
+    expect(createCluster.addresses("four-first")).toEqual(["10.0.0.1", "fd99::1"]);
+    expect(createCluster.addresses("six-first")).toEqual(["fd99::2", "10.0.0.2"]);
   });
 
   test("prefers the Service's first family when it can have only one address", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
-    scene.service("web", { namespace: "six", families: SIX_FIRST });
-    scene.service("web", { namespace: "four", families: BOTH });
-    await scene.settle();
-    expect([scene.addresses("web", "six"), scene.addresses("web", "four")]).toEqual([["fd99::1"], ["10.0.0.1"]]);
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], { quota: 1 });
+    createCluster.service("web", { namespace: "six", families: SIX_FIRST });
+    createCluster.service("web", { namespace: "four", families: BOTH });
+    await createCluster.settle();
+    expect([createCluster.addresses("web", "six"), createCluster.addresses("web", "four")]).toEqual([
+      ["fd99::1"],
+      ["10.0.0.1"],
+    ]);
     for (const namespace of ["six", "four"])
-      expect(scene.serviceCondition("web", namespace)).toMatch(/^PartlyAssigned: .* quota/);
-    scene.restart();
-    scene.editPool("first", { quota: 2 });
-    await scene.settle();
-    expect([scene.addresses("web", "six"), scene.addresses("web", "four")]).toEqual([
+      expect(createCluster.serviceCondition("web", namespace)).toMatch(/^PartlyAssigned: .* quota/);
+    createCluster.restart();
+    createCluster.editPool("first", { quota: 2 });
+    await createCluster.settle();
+    expect([createCluster.addresses("web", "six"), createCluster.addresses("web", "four")]).toEqual([
       ["fd99::1", "10.0.0.2"],
       ["10.0.0.1", "fd99::2"],
     ]);
   });
 
   test("adds the second address and keeps the first when the pool gains a family", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.5-10.0.0.9"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    scene.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"] });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
-    expect(scene.serviceCondition("web")).toBe("Assigned: 10.0.0.5 from IPPool first, fd99::1 from IPPool first");
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.5-10.0.0.9"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    createCluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"] });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
+    expect(createCluster.serviceCondition("web")).toBe(
+      "Assigned: 10.0.0.5 from IPPool first, fd99::1 from IPPool first",
+    );
   });
 
   test("takes only the missing family from a new dual-stack pool", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.5-10.0.0.9"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    scene.pool("both", ["10.0.1.1/32", "fd99::1/128"], { priority: 1 });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.5-10.0.0.9"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    createCluster.pool("both", ["10.0.1.1/32", "fd99::1/128"], { priority: 1 });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.5", "fd99::1"]);
   });
 
   test("keeps and reports an address when its pool loses that family, even if another pool has both", async () => {
-    const scene = new TestCluster();
-    scene.pool("a", ["10.0.0.1/32", "fd99::1/128"]);
-    scene.pool("b", ["10.0.1.1/32", "fd99::1:1/128"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    scene.editPool("a", { addresses: ["10.0.0.1/32"] });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(scene.poolCondition("a", "Retained")).toMatch(/^True OutsideSpec: fd99::1 \(default\/web\)/);
+    const createCluster = new TestCluster();
+    createCluster.pool("a", ["10.0.0.1/32", "fd99::1/128"]);
+    createCluster.pool("b", ["10.0.1.1/32", "fd99::1:1/128"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    createCluster.editPool("a", { addresses: ["10.0.0.1/32"] });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
+    expect(createCluster.poolCondition("a", "Retained")).toMatch(/^True OutsideSpec: fd99::1 \(default\/web\)/);
   });
 });
 
 describe("a list of pools in the annotation", () => {
-  function scene(): TestCluster {
+  function createCluster(): TestCluster {
     const made = new TestCluster();
     made.pool("both", ["10.0.2.1/32", "fd99::2:1/128"], { priority: 1 });
     made.pool("v4", ["10.0.0.1/32"]);
@@ -107,7 +112,7 @@ describe("a list of pools in the annotation", () => {
     { list: "both,v4,v6", gets: ["10.0.2.1", "fd99::2:1"] },
   ])("$list: allocates each family from the first listed pool that has it", async ({ list, gets }) => {
     for (const policy of ["PreferDualStack", "RequireDualStack"] as const) {
-      const cluster = scene();
+      const cluster = createCluster();
       cluster.service("web", { families: BOTH, policy, annotations: { "berth.dev/pool": list } });
       await cluster.settle();
       expect(cluster.addresses("web")).toEqual(gets);
@@ -115,7 +120,7 @@ describe("a list of pools in the annotation", () => {
   });
 
   test("falls back to the last pool for a family that the others have run out of", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     for (const name of ["a", "b"]) {
       cluster.service(name, { families: BOTH, annotations: { "berth.dev/pool": "v4,v6,both" } });
       await cluster.settle();
@@ -126,72 +131,72 @@ describe("a list of pools in the annotation", () => {
 
 describe("RequireDualStack", () => {
   test("allocates both families from one pool or from two", async () => {
-    const scene = new TestCluster();
-    scene.pool("both", ["10.0.0.1/32", "fd99::1/128"]);
-    scene.pool("four", ["10.0.1.1/32"]);
-    scene.pool("six", ["fd99::1:1/128"]);
-    scene.service("a", { families: BOTH, policy: "RequireDualStack" });
-    await scene.settle();
-    scene.service("b", { families: SIX_FIRST, policy: "RequireDualStack" });
-    await scene.settle();
-    expect(scene.addresses("a")).toEqual(["10.0.0.1", "fd99::1"]);
-    expect(scene.addresses("b")).toEqual(["fd99::1:1", "10.0.1.1"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("both", ["10.0.0.1/32", "fd99::1/128"]);
+    createCluster.pool("four", ["10.0.1.1/32"]);
+    createCluster.pool("six", ["fd99::1:1/128"]);
+    createCluster.service("a", { families: BOTH, policy: "RequireDualStack" });
+    await createCluster.settle();
+    createCluster.service("b", { families: SIX_FIRST, policy: "RequireDualStack" });
+    await createCluster.settle();
+    expect(createCluster.addresses("a")).toEqual(["10.0.0.1", "fd99::1"]);
+    expect(createCluster.addresses("b")).toEqual(["fd99::1:1", "10.0.1.1"]);
   });
 
   test("assigns nothing until both families are available", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1/32"]);
-    scene.service("web", { families: BOTH, policy: "RequireDualStack" });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual([]);
-    expect(scene.serviceCondition("web")).toMatch(
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.1/32"]);
+    createCluster.service("web", { families: BOTH, policy: "RequireDualStack" });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual([]);
+    expect(createCluster.serviceCondition("web")).toMatch(
       /^NoPool: IPv4 address not assigned until the other IP family has one too/,
     );
-    expect(scene.vipTable()).toEqual([]);
-    scene.pool("six", ["fd99::1/128"]);
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
+    expect(createCluster.vipTable()).toEqual([]);
+    createCluster.pool("six", ["fd99::1/128"]);
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
   });
 
   test("has 1, 0 and 1 addresses as the policy goes Prefer, Require, Prefer on a single-family pool", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1/32"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    const seen = [scene.addresses("web").length];
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.1/32"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    const seen = [createCluster.addresses("web").length];
     for (const ipFamilyPolicy of ["RequireDualStack", "PreferDualStack"]) {
-      scene.edit("web", { spec: { ipFamilyPolicy } });
-      await scene.settle();
-      seen.push(scene.addresses("web").length);
+      createCluster.edit("web", { spec: { ipFamilyPolicy } });
+      await createCluster.settle();
+      seen.push(createCluster.addresses("web").length);
     }
     expect(seen).toEqual([1, 0, 1]);
   });
 
   test("keeps both addresses when the policy changes or the pool loses a family", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1/32", "fd99::1/128"]);
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    scene.editPool("first", { addresses: ["10.0.0.1/32"] });
-    scene.edit("web", { spec: { ipFamilyPolicy: "RequireDualStack" } });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.1/32", "fd99::1/128"]);
+    createCluster.service("web", { families: BOTH });
+    await createCluster.settle();
+    createCluster.editPool("first", { addresses: ["10.0.0.1/32"] });
+    createCluster.edit("web", { spec: { ipFamilyPolicy: "RequireDualStack" } });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.1", "fd99::1"]);
   });
 });
 
 describe("adding and removing families", () => {
   test("adds and releases a second family without changing the first", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.4-10.0.0.9", "fd99::4-fd99::9"]);
-    scene.service("web");
-    await scene.settle();
-    scene.edit("web", { spec: { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "PreferDualStack" } });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.4", "fd99::4"]);
-    scene.edit("web", { spec: { ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" } });
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.4"]);
-    expect(scene.vipTable()).toEqual(["10.0.0.4 of first: default/web"]);
+    const createCluster = new TestCluster();
+    createCluster.pool("first", ["10.0.0.4-10.0.0.9", "fd99::4-fd99::9"]);
+    createCluster.service("web");
+    await createCluster.settle();
+    createCluster.edit("web", { spec: { ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "PreferDualStack" } });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.4", "fd99::4"]);
+    createCluster.edit("web", { spec: { ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" } });
+    await createCluster.settle();
+    expect(createCluster.addresses("web")).toEqual(["10.0.0.4"]);
+    expect(createCluster.vipTable()).toEqual(["10.0.0.4 of first: default/web"]);
   });
 });
 
@@ -218,13 +223,13 @@ describe("a request for two addresses", () => {
   test.each([
     {
       taken: "10.0.1.3",
-      says: /10.0.1.3 is in use by default\/other; .*; fd99::1 is kept until 10.0.1.3 is also available$/,
+      expected: /10.0.1.3 is in use by default\/other; .*; fd99::1 is kept until 10.0.1.3 is also available$/,
     },
     {
       taken: "fd99::1:3",
-      says: /; 10.0.0.1 is kept until fd99::1:3 is also available; fd99::1:3 is in use by default\/other/,
+      expected: /; 10.0.0.1 is kept until fd99::1:3 is also available; fd99::1:3 is in use by default\/other/,
     },
-  ])("changes neither address while $taken is in use, and both once it is free", async ({ taken, says }) => {
+  ])("changes neither address while $taken is in use, and both once it is free", async ({ taken, expected }) => {
     const cluster = await served(taken);
     const from = cluster.api.events.length;
     cluster.annotate("web", ASKED);
@@ -235,7 +240,7 @@ describe("a request for two addresses", () => {
     expect(cluster.serviceCondition("web")).toMatch(
       /^RequestNotMet: 10.0.0.1 from IPPool first, fd99::1 from IPPool first; /,
     );
-    expect(cluster.serviceCondition("web")).toMatch(says);
+    expect(cluster.serviceCondition("web")).toMatch(expected);
     expect(cluster.vipTable()).toHaveLength(3);
     cluster.delete("other");
     await cluster.settle();

@@ -6,16 +6,16 @@ const BOTH = ["IPv4", "IPv6"] as const;
 
 /** Assigns 10.0.0.2 and fd99::2 to `web`, leaving lower addresses free. */
 async function served(): Promise<TestCluster> {
-  const scene = new TestCluster();
-  scene.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);
-  scene.service("before", { families: BOTH });
-  await scene.settle();
-  scene.service("web", { families: BOTH });
-  await scene.settle();
-  scene.delete("before");
-  await scene.settle();
-  expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
-  return scene;
+  const cluster = new TestCluster();
+  cluster.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]);
+  cluster.service("before", { families: BOTH });
+  await cluster.settle();
+  cluster.service("web", { families: BOTH });
+  await cluster.settle();
+  cluster.delete("before");
+  await cluster.settle();
+  expect(cluster.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
+  return cluster;
 }
 
 describe("a Service recreated under the same name", () => {
@@ -23,68 +23,70 @@ describe("a Service recreated under the same name", () => {
     { name: "at once", restMs: 0 },
     { name: "later", restMs: 60_000 },
   ])("gets its previous addresses when recreated $name", async ({ restMs }) => {
-    const scene = await served();
-    scene.delete("web");
-    if (restMs > 0) await scene.settle(restMs);
-    scene.service("other");
-    scene.service("web", { families: BOTH });
-    await scene.settle();
-    expect(addressesOf(scene, "web", "other")).toEqual({ web: ["10.0.0.2", "fd99::2"], other: ["10.0.0.1"] });
-    expect(scene.vips().flatMap((vip) => vip.services.map((one) => one.uid))).toContain(scene.found("web").meta.uid);
+    const cluster = await served();
+    cluster.delete("web");
+    if (restMs > 0) await cluster.settle(restMs);
+    cluster.service("other");
+    cluster.service("web", { families: BOTH });
+    await cluster.settle();
+    expect(addressesOf(cluster, "web", "other")).toEqual({ web: ["10.0.0.2", "fd99::2"], other: ["10.0.0.1"] });
+    expect(cluster.vips().flatMap((vip) => vip.services.map((one) => one.uid))).toContain(
+      cluster.found("web").meta.uid,
+    );
   });
 
   test("keeps the same holder if that node is still announcing", async () => {
-    const scene = await served();
-    scene.speaker("n1", []);
-    scene.vipStatus("10.0.0.2", { holder: { node: "n1", epoch: 1 } });
-    scene.delete("web");
-    await scene.settle(3_000);
-    const [left] = scene.vips();
+    const cluster = await served();
+    cluster.speaker("n1", []);
+    cluster.vipStatus("10.0.0.2", { holder: { node: "n1", epoch: 1 } });
+    cluster.delete("web");
+    await cluster.settle(3_000);
+    const [left] = cluster.vips();
     expect({ address: left?.address, services: left?.services }).toEqual({ address: "10.0.0.2", services: [] });
-    scene.service("web");
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.2"]);
-    expect(scene.vips()[0]?.meta.uid).toBe(left?.meta.uid);
+    cluster.service("web");
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.2"]);
+    expect(cluster.vips()[0]?.meta.uid).toBe(left?.meta.uid);
   });
 
   test("gets a different address if another Service now has the previous one", async () => {
-    const scene = await served();
-    scene.delete("web");
-    await scene.settle();
-    scene.service("thief", { annotations: { "berth.dev/ips": "10.0.0.2" } });
-    await scene.settle();
-    scene.service("web");
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.0.1"]);
+    const cluster = await served();
+    cluster.delete("web");
+    await cluster.settle();
+    cluster.service("thief", { annotations: { "berth.dev/ips": "10.0.0.2" } });
+    await cluster.settle();
+    cluster.service("web");
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
   test("uses another pool if the previous one no longer allows it", async () => {
-    const scene = await served();
-    scene.delete("web");
-    await scene.settle();
-    scene.editPool("first", { namespaces: ["elsewhere"] });
-    scene.pool("second", ["10.0.1.1/32"]);
-    scene.service("web");
-    await scene.settle();
-    expect(scene.addresses("web")).toEqual(["10.0.1.1"]);
+    const cluster = await served();
+    cluster.delete("web");
+    await cluster.settle();
+    cluster.editPool("first", { namespaces: ["elsewhere"] });
+    cluster.pool("second", ["10.0.1.1/32"]);
+    cluster.service("web");
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.1.1"]);
   });
 });
 
 test("gets its previous address after temporarily having another type", async () => {
-  const scene = await served();
-  scene.edit("web", { spec: { type: "ClusterIP" } });
-  await scene.settle();
-  expect(scene.vipTable()).toEqual([]);
-  scene.edit("web", { spec: { type: "LoadBalancer" } });
-  await scene.settle();
-  expect(scene.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
+  const cluster = await served();
+  cluster.edit("web", { spec: { type: "ClusterIP" } });
+  await cluster.settle();
+  expect(cluster.vipTable()).toEqual([]);
+  cluster.edit("web", { spec: { type: "LoadBalancer" } });
+  await cluster.settle();
+  expect(cluster.addresses("web")).toEqual(["10.0.0.2", "fd99::2"]);
 });
 
 test("the next controller releases the address of a Service deleted while none was running", async () => {
-  const scene = await served();
-  scene.process.die();
-  scene.delete("web");
-  scene.restart();
-  await scene.settle();
-  expect(scene.vipTable()).toEqual([]);
+  const cluster = await served();
+  cluster.process.die();
+  cluster.delete("web");
+  cluster.restart();
+  await cluster.settle();
+  expect(cluster.vipTable()).toEqual([]);
 });

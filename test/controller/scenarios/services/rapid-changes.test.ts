@@ -5,7 +5,7 @@ import { addressesOf, TestCluster } from "../test-cluster.ts";
 const BOTH = ["IPv4", "IPv6"] as const;
 const KEY = { "berth.dev/sharing-key": "edge" };
 
-function scene(addresses: readonly string[] = ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]): TestCluster {
+function createCluster(addresses: readonly string[] = ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"]): TestCluster {
   const made = new TestCluster();
   made.pool("first", addresses);
   return made;
@@ -27,7 +27,7 @@ function leaseOf(cluster: TestCluster, node: string): void {
 
 describe("changing the type", () => {
   test("keeps the address when the type changes to ClusterIP and back before a reconcile", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("web");
     await cluster.settle();
     cluster.service("next");
@@ -38,7 +38,7 @@ describe("changing the type", () => {
   });
 
   test("keeps the address and its holder when the type changes back during the release", async () => {
-    const cluster = scene(["10.0.0.1-10.0.0.2"]);
+    const cluster = createCluster(["10.0.0.1-10.0.0.2"]);
     leaseOf(cluster, "n1");
     cluster.service("web");
     await cluster.settle();
@@ -62,7 +62,7 @@ describe("the only address of a deleted Service", () => {
     ["with a sharing key", KEY],
     ["with no request", {}],
   ] as const)("goes to another Service once its holder has withdrawn: %s", async (_, annotations) => {
-    const cluster = scene(["10.0.0.1/32"]);
+    const cluster = createCluster(["10.0.0.1/32"]);
     leaseOf(cluster, "n1");
     cluster.service("web", { annotations });
     await cluster.settle();
@@ -80,7 +80,7 @@ describe("the only address of a deleted Service", () => {
   });
 
   test("goes to a sharing Service that is recreated immediately, and the old entry is removed", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("web", { annotations: KEY });
     await cluster.settle();
     cluster.service("beside", { annotations: KEY, ports: [81] });
@@ -97,7 +97,7 @@ describe("the only address of a deleted Service", () => {
 
 describe("requests", () => {
   test("reuses an address that is still being released when the request is reverted", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     leaseOf(cluster, "n1");
     cluster.service("web", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     await cluster.settle();
@@ -111,7 +111,7 @@ describe("requests", () => {
   });
 
   test("lets two Services swap addresses by way of a third address", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("a", { annotations: { "berth.dev/ips": "10.0.0.1" } });
     cluster.service("b", { annotations: { "berth.dev/ips": "10.0.0.2" } });
     await cluster.settle();
@@ -136,7 +136,7 @@ describe("requests", () => {
 
   test("while one of two requested addresses is in use, assigns the other with PreferDualStack and neither with RequireDualStack", async () => {
     for (const policy of ["RequireDualStack", "PreferDualStack"] as const) {
-      const cluster = scene();
+      const cluster = createCluster();
       cluster.service("other", { annotations: { "berth.dev/ips": "10.0.0.5" } });
       await cluster.settle();
       const annotations = { "berth.dev/ips": "10.0.0.5,fd99::5" };
@@ -153,7 +153,7 @@ describe("requests", () => {
 
 describe("a request for both families by a Service that already has an address", () => {
   test("immediately assigns the requested address of a newly added family", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("web");
     cluster.service("other", { annotations: { "berth.dev/ips": "10.0.0.5" } });
     await cluster.settle();
@@ -167,7 +167,7 @@ describe("a request for both families by a Service that already has an address",
 
 describe("sharing", () => {
   test("keeps the address of a Service that removes its key, and lets no other Service join", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("a", { annotations: KEY });
     await cluster.settle();
     cluster.service("b", { annotations: KEY, ports: [81] });
@@ -190,7 +190,7 @@ describe("sharing", () => {
   });
 
   test("handles a key that is changed and changed back", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("a", { annotations: KEY });
     await cluster.settle();
     cluster.service("b", { annotations: KEY, ports: [81] });
@@ -206,7 +206,7 @@ describe("sharing", () => {
 
 describe("families", () => {
   test("switches from two families to one and back, across a controller crash", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("web");
     await cluster.settle();
     for (const policy of ["PreferDualStack", "RequireDualStack"]) {
@@ -223,7 +223,7 @@ describe("families", () => {
 });
 
 test("keeps addresses, allocates none and reports why after an invalid pool edit while no controller ran", async () => {
-  const cluster = scene(["10.0.0.1-10.0.0.9"]);
+  const cluster = createCluster(["10.0.0.1-10.0.0.9"]);
   cluster.service("web");
   await cluster.settle();
   cluster.editPool("first", { addresses: ["10.0.0.1-10.0.0.9", "fd99::9-fd99::1"] });

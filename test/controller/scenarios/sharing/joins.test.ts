@@ -18,20 +18,20 @@ const PUBLIC = { serviceSelector: { matchLabels: { expose: "public" } } };
  */
 async function join(
   { first = {}, second = {} }: { readonly first?: JsonObject; readonly second?: JsonObject },
-  wish: ServiceBodyOptions = {},
+  options: ServiceBodyOptions = {},
 ): Promise<TestCluster> {
-  const scene = new TestCluster();
-  scene.pool("first", ["10.0.0.1-10.0.0.9"], first);
-  scene.pool("second", ["10.0.1.1/32"]);
-  scene.service("a", { annotations: KEY, labels: { expose: "public" } });
-  await scene.settle();
-  expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a"]);
-  scene.service("b", { ...JOINER, ...wish });
-  scene.deliverWatchEvents();
-  scene.editPool("second", { addresses: ["10.0.0.1/32"], ...second });
-  scene.editPool("first", { addresses: ["10.0.0.8-10.0.0.9"] });
-  await scene.settle();
-  return scene;
+  const cluster = new TestCluster();
+  cluster.pool("first", ["10.0.0.1-10.0.0.9"], first);
+  cluster.pool("second", ["10.0.1.1/32"]);
+  cluster.service("a", { annotations: KEY, labels: { expose: "public" } });
+  await cluster.settle();
+  expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a"]);
+  cluster.service("b", { ...JOINER, ...options });
+  cluster.deliverWatchEvents();
+  cluster.editPool("second", { addresses: ["10.0.0.1/32"], ...second });
+  cluster.editPool("first", { addresses: ["10.0.0.8-10.0.0.9"] });
+  await cluster.settle();
+  return cluster;
 }
 
 describe("joining an address that another pool takes over", () => {
@@ -64,8 +64,8 @@ describe("joining an address that another pool takes over", () => {
 
   test("counts towards the new pool's quota, also for the other family in the same reconcile", async () => {
     const second = { quota: 1, sharing: "AcrossNamespaces", addresses: ["10.0.0.1/32", "fd99::1/128"] };
-    const wish = { namespace: "shop", families: ["IPv4", "IPv6"] } as const;
-    expect((await join({ second }, wish)).vipTable()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
+    const options = { namespace: "shop", families: ["IPv4", "IPv6"] } as const;
+    expect((await join({ second }, options)).vipTable()).toEqual(["10.0.0.1 of second: default/a, shop/b"]);
   });
 
   test("with an address and a pool requested, succeeds only if the address ends up in that pool", async () => {
@@ -79,8 +79,8 @@ describe("joining an address that another pool takes over", () => {
   });
 
   test("with an address requested, succeeds despite autoAssign: false", async () => {
-    const wish = { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" } };
-    const table = (await join({ second: { autoAssign: false } }, wish)).vipTable();
+    const options = { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" } };
+    const table = (await join({ second: { autoAssign: false } }, options)).vipTable();
     expect(table).toEqual(["10.0.0.1 of second: default/a, default/b"]);
   });
 });
@@ -90,55 +90,55 @@ describe("an address that is no longer in its pool", () => {
     ["excluded", { excluded: ["10.0.0.1/32"] }],
     ["removed from the range", { addresses: ["10.0.0.2-10.0.0.9"] }],
   ])("%s: current Services keep it, and others join only by requesting it", async (_, edit) => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
-    scene.service("a", { annotations: KEY });
-    await scene.settle();
-    scene.editPool("first", edit);
-    await scene.settle();
-    scene.service("b", { annotations: KEY, ports: [81] });
-    await scene.settle();
-    expect(scene.warnings.map(({ message }) => message)).toEqual([
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
+    cluster.service("a", { annotations: KEY });
+    await cluster.settle();
+    cluster.editPool("first", edit);
+    await cluster.settle();
+    cluster.service("b", { annotations: KEY, ports: [81] });
+    await cluster.settle();
+    expect(cluster.warnings.map(({ message }) => message)).toEqual([
       expect.stringContaining('10.0.0.1 is no longer in IPPool "first"'),
       '10.0.0.2 is assigned to this Service only: 10.0.0.1 is not shared: it is no longer in IPPool "first", so only Services that request it explicitly (berth.dev/ips) can share it',
     ]);
     // The next Service shares with b.
-    scene.service("c", { annotations: { ...KEY, "berth.dev/pool": "first" }, ports: [82] });
-    scene.service("d", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [83] });
-    await scene.settle();
+    cluster.service("c", { annotations: { ...KEY, "berth.dev/pool": "first" }, ports: [82] });
+    cluster.service("d", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.1" }, ports: [83] });
+    await cluster.settle();
     const table = ["10.0.0.1 of first: default/a, default/d", "10.0.0.2 of first: default/b, default/c"];
-    expect(scene.vipTable()).toEqual(table);
-    scene.restart();
-    await scene.settle();
-    expect(scene.vipTable()).toEqual(table);
+    expect(cluster.vipTable()).toEqual(table);
+    cluster.restart();
+    await cluster.settle();
+    expect(cluster.vipTable()).toEqual(table);
   });
 
   test("returns to all Services that shared it when its VirtualIP is lost", async () => {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9"]);
-    for (const [at, name] of ["a", "b"].entries()) scene.service(name, { annotations: KEY, ports: [80 + at] });
-    await scene.settle();
-    scene.editPool("first", { excluded: ["10.0.0.1/32"] });
-    await scene.settle();
-    scene.deleteVip("10.0.0.1");
-    await scene.settle();
-    expect(addressesOf(scene, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
-    expect(scene.vips().map(({ services }) => services.length)).toEqual([2]);
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.9"]);
+    for (const [at, name] of ["a", "b"].entries()) cluster.service(name, { annotations: KEY, ports: [80 + at] });
+    await cluster.settle();
+    cluster.editPool("first", { excluded: ["10.0.0.1/32"] });
+    await cluster.settle();
+    cluster.deleteVip("10.0.0.1");
+    await cluster.settle();
+    expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.1"] });
+    expect(cluster.vips().map(({ services }) => services.length)).toEqual([2]);
   });
 });
 
 test("counts a taken-over address in the new pool immediately, for the Service's other family", async () => {
-  const scene = new TestCluster();
+  const cluster = new TestCluster();
   const families = ["IPv4", "IPv6"] as const;
-  scene.pool("first", ["10.0.0.1/32"]);
-  scene.service("a", { families });
-  await scene.settle();
-  scene.pool("second", ["10.0.0.1/32", "fd99::1/128"], { quota: 1 });
-  scene.deletePool("first");
-  scene.restart();
-  await scene.settle();
-  expect(scene.vipTable()).toEqual(["10.0.0.1 of second: default/a"]);
-  expect(scene.serviceCondition("a")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool second; .* quota of 1 /);
+  cluster.pool("first", ["10.0.0.1/32"]);
+  cluster.service("a", { families });
+  await cluster.settle();
+  cluster.pool("second", ["10.0.0.1/32", "fd99::1/128"], { quota: 1 });
+  cluster.deletePool("first");
+  cluster.restart();
+  await cluster.settle();
+  expect(cluster.vipTable()).toEqual(["10.0.0.1 of second: default/a"]);
+  expect(cluster.serviceCondition("a")).toMatch(/^PartlyAssigned: 10.0.0.1 from IPPool second; .* quota of 1 /);
 });
 
 describe("a join counts towards the quota as soon as it is planned", () => {
@@ -146,47 +146,47 @@ describe("a join counts towards the quota as soon as it is planned", () => {
 
   /** `default/a` has 10.0.0.1. `shop/joins` is about to be added to its VirtualIP while `shop/draws` is reconciled. */
   async function joining(
-    before: (scene: TestCluster) => void,
-    last: (scene: TestCluster) => "done" | "go on",
+    before: (cluster: TestCluster) => void,
+    last: (cluster: TestCluster) => "done" | "go on",
   ): Promise<TestCluster> {
-    const scene = new TestCluster();
-    scene.pool("first", ["10.0.0.1-10.0.0.9"], QUOTA);
-    scene.service("a", { annotations: KEY });
-    await scene.settle();
-    scene.service("joins", { annotations: KEY, ports: [81], namespace: "shop" });
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.9"], QUOTA);
+    cluster.service("a", { annotations: KEY });
+    await cluster.settle();
+    cluster.service("joins", { annotations: KEY, ports: [81], namespace: "shop" });
     let held = 0;
-    scene.atWrite = async () => {
+    cluster.atWrite = async () => {
       held += 1;
-      if (held === 1) scene.service("draws", { namespace: "shop" });
-      if (held === 10) before(scene);
+      if (held === 1) cluster.service("draws", { namespace: "shop" });
+      if (held === 10) before(cluster);
       // Let the other Service's status write through.
-      scene.process.proceed(1);
+      cluster.process.proceed(1);
       if (held < 20) return "done";
-      scene.atWrite = undefined;
-      return last(scene);
+      cluster.atWrite = undefined;
+      return last(cluster);
     };
-    await scene.settle();
+    await cluster.settle();
     expect(held).toBe(20);
-    return scene;
+    return cluster;
   }
 
   test("keeps another Service in the namespace from exceeding the quota", async () => {
-    const scene = await joining(
+    const cluster = await joining(
       () => {},
       () => "go on",
     );
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a, shop/joins"]);
-    expect(scene.serviceCondition("draws", "shop")).toMatch(/^QuotaExceeded: /);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, shop/joins"]);
+    expect(cluster.serviceCondition("draws", "shop")).toMatch(/^QuotaExceeded: /);
   });
 
   test("assigns the other Service an address automatically if the join fails", async () => {
-    const scene = await joining(
+    const cluster = await joining(
       (now) => now.delete("joins", "shop"),
       (now) => {
         now.process.cut();
         return "done";
       },
     );
-    expect(scene.vipTable()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: shop/draws"]);
+    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a", "10.0.0.2 of first: shop/draws"]);
   });
 });

@@ -6,7 +6,7 @@ import { addressesOf, TestCluster } from "../test-cluster.ts";
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 
-function scene(spec = {}): TestCluster {
+function createCluster(spec = {}): TestCluster {
   const made = new TestCluster();
   made.pool("first", ["10.0.0.1-10.0.0.9", "fd99::1-fd99::9"], spec);
   return made;
@@ -14,10 +14,10 @@ function scene(spec = {}): TestCluster {
 
 async function place(
   cluster: TestCluster,
-  ...wishes: readonly (readonly [string, ServiceBodyOptions])[]
+  ...services: readonly (readonly [string, ServiceBodyOptions])[]
 ): Promise<void> {
-  for (const [name, wish] of wishes) {
-    cluster.service(name, wish);
+  for (const [name, options] of services) {
+    cluster.service(name, options);
     await cluster.settle();
   }
 }
@@ -26,7 +26,7 @@ describe("compatible Services", () => {
   test.each(["berth.dev/sharing-key", "metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip"])(
     "share an address when they have different ports and the same key in %s",
     async (annotation) => {
-      const cluster = scene();
+      const cluster = createCluster();
       const annotations = { [annotation]: "edge" };
       await place(cluster, ["a", { annotations, ports: [88] }], ["b", { annotations, ports: [8080] }]);
       expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
@@ -36,7 +36,7 @@ describe("compatible Services", () => {
   );
 
   test("share when created at the same instant", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     for (const port of [81, 82, 83, 84]) cluster.service(`s${port}`, { annotations: KEY, ports: [port] });
     await cluster.settle();
     expect(cluster.vips().map((vip) => vip.services.map((one) => one.name).sort())).toEqual([
@@ -45,7 +45,7 @@ describe("compatible Services", () => {
   });
 
   test("join one after the other, without wasted writes, when they arrive together", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("s0", { annotations: KEY, ports: [1000] });
     await cluster.settle();
     const calls: string[] = [];
@@ -58,7 +58,7 @@ describe("compatible Services", () => {
   });
 
   test("share while the other family's VirtualIP is still being created", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     cluster.service("a", { annotations: KEY, families: ["IPv4", "IPv6"], ports: [80] });
     cluster.service("b", { annotations: KEY, families: ["IPv6"], ports: [81] });
     await cluster.settle();
@@ -66,13 +66,13 @@ describe("compatible Services", () => {
   });
 
   test("may use the same port number for TCP and UDP", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["tcp", { annotations: KEY, ports: [53] }], ["udp", { annotations: KEY, ports: ["53/UDP"] }]);
     expect(addressesOf(cluster, "tcp", "udp")).toEqual({ tcp: ["10.0.0.1"], udp: ["10.0.0.1"] });
   });
 
   test("share both families when they are dual-stack", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     const families = ["IPv4", "IPv6"] as const;
     await place(
       cluster,
@@ -88,73 +88,76 @@ describe("compatible Services", () => {
   });
 
   test("share an explicitly requested address", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" } }]);
     await place(cluster, ["b", { annotations: { ...KEY, "berth.dev/ips": "10.0.0.5" }, ports: [81] }]);
     expect(cluster.vipTable()).toEqual(["10.0.0.5 of first: default/a, default/b"]);
   });
 
   test("share with externalTrafficPolicy Local when their selectors are the same", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     const local = { annotations: KEY, local: true, selector: { app: "web" } };
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [443] }]);
     expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
   test("share across namespaces when the pool allows it", async () => {
-    const cluster = scene({ sharing: "AcrossNamespaces" });
+    const cluster = createCluster({ sharing: "AcrossNamespaces" });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, namespace: "shop", ports: [81] }]);
     expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, shop/b"]);
   });
 
   test("count once towards a quota", async () => {
-    const cluster = scene({ quota: 1 });
+    const cluster = createCluster({ quota: 1 });
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 });
 
 describe("a refusal names the other Service and the incompatibility", () => {
-  const ask = { ...KEY, "berth.dev/ips": "10.0.0.1" };
+  const request = { ...KEY, "berth.dev/ips": "10.0.0.1" };
   test.each([
     {
       name: "a port collision",
-      wish: { annotations: ask },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a, which also uses port 80/TCP",
+      options: { annotations: request },
+      expected: "AddressInUse: 10.0.0.1 is in use by default/a, which also uses port 80/TCP",
     },
     {
       name: "another key",
-      wish: { annotations: { ...ask, "berth.dev/sharing-key": "other" }, ports: [81] },
-      says: 'AddressInUse: 10.0.0.1 is in use by default/a with sharing key "edge", not "other"',
+      options: { annotations: { ...request, "berth.dev/sharing-key": "other" }, ports: [81] },
+      expected: 'AddressInUse: 10.0.0.1 is in use by default/a with sharing key "edge", not "other"',
     },
     {
       name: "no key",
-      wish: { annotations: { "berth.dev/ips": "10.0.0.1" }, ports: [81] },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a; to share an address, all Services need the same berth.dev/sharing-key annotation",
+      options: { annotations: { "berth.dev/ips": "10.0.0.1" }, ports: [81] },
+      expected:
+        "AddressInUse: 10.0.0.1 is in use by default/a; to share an address, all Services need the same berth.dev/sharing-key annotation",
     },
     {
       name: "another externalTrafficPolicy",
-      wish: { annotations: ask, ports: [81], local: true },
-      says: "AddressInUse: 10.0.0.1 is in use by default/a, which has externalTrafficPolicy Cluster while this Service has Local",
+      options: { annotations: request, ports: [81], local: true },
+      expected:
+        "AddressInUse: 10.0.0.1 is in use by default/a, which has externalTrafficPolicy Cluster while this Service has Local",
     },
     {
       name: "another namespace",
-      wish: { annotations: ask, ports: [81], namespace: "shop" },
-      says: 'AddressInUse: 10.0.0.1 is in use by default/a in another namespace, and IPPool "first" has spec.sharing: SameNamespace (set AcrossNamespaces to allow this)',
+      options: { annotations: request, ports: [81], namespace: "shop" },
+      expected:
+        'AddressInUse: 10.0.0.1 is in use by default/a in another namespace, and IPPool "first" has spec.sharing: SameNamespace (set AcrossNamespaces to allow this)',
     },
-  ])("$name", async ({ wish, says }) => {
-    const cluster = scene();
-    await place(cluster, ["a", { annotations: KEY }], ["b", wish]);
-    expect(cluster.serviceCondition("b", "namespace" in wish ? wish.namespace : "default")).toBe(says);
+  ])("$name", async ({ options, expected }) => {
+    const cluster = createCluster();
+    await place(cluster, ["a", { annotations: KEY }], ["b", options]);
+    expect(cluster.serviceCondition("b", "namespace" in options ? options.namespace : "default")).toBe(expected);
     expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a"]);
   });
 
   test("externalTrafficPolicy Local with different selectors", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(
       cluster,
       ["a", { annotations: KEY, local: true }],
-      ["b", { annotations: ask, local: true, ports: [81] }],
+      ["b", { annotations: request, local: true, ports: [81] }],
     );
     expect(cluster.serviceCondition("b")).toBe(
       "AddressInUse: 10.0.0.1 is in use by default/a, which has a different selector (selectors must match with externalTrafficPolicy Local)",
@@ -162,7 +165,7 @@ describe("a refusal names the other Service and the incompatibility", () => {
   });
 
   test("assigns a separate address to a Service that did not request this one, and emits the reason", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.0.2"] });
     expect(cluster.warnings.map(({ reason, message }) => `${reason}: ${message}`)).toEqual([
@@ -173,48 +176,49 @@ describe("a refusal names the other Service and the incompatibility", () => {
   test.each([
     {
       name: "it requests another pool",
-      wish: { annotations: { ...KEY, "berth.dev/pool": "spare" } },
-      says: 'it belongs to IPPool "first", but this Service requests spare',
+      options: { annotations: { ...KEY, "berth.dev/pool": "spare" } },
+      expected: 'it belongs to IPPool "first", but this Service requests spare',
     },
     {
       name: "the pool allocates only on request",
       change: { autoAssign: false },
-      says: 'IPPool "first" has autoAssign: false and must be requested with the berth.dev/pool annotation',
+      expected: 'IPPool "first" has autoAssign: false and must be requested with the berth.dev/pool annotation',
     },
     {
       name: "the pool is for another namespace",
       change: { namespaces: ["shop"] },
-      says: 'IPPool "first" does not allow namespace "default" (see its spec.namespaces and spec.namespaceSelector)',
+      expected:
+        'IPPool "first" does not allow namespace "default" (see its spec.namespaces and spec.namespaceSelector)',
     },
     {
       name: "the pool is for other labels",
       change: { serviceSelector: { matchLabels: { tier: "gold" } } },
-      says: 'IPPool "first" does not select this Service\'s labels (see its spec.serviceSelector)',
+      expected: 'IPPool "first" does not select this Service\'s labels (see its spec.serviceSelector)',
     },
     {
       name: "the pool is being deleted",
       change: undefined,
-      says: 'IPPool "first" is being deleted. Request a different pool',
+      expected: 'IPPool "first" is being deleted. Request a different pool',
     },
-  ])("explains why a Service may not use the shared address's pool: $name", async ({ wish, change, says }) => {
-    const cluster = scene();
+  ])("explains why a Service may not use the shared address's pool: $name", async ({ options, change, expected }) => {
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }]);
     cluster.pool("spare", ["10.0.1.1-10.0.1.9"]);
     if (change !== undefined) cluster.editPool("first", change);
-    else if (wish === undefined) {
+    else if (options === undefined) {
       cluster.editPoolMeta("first", { finalizers: ["example.com/hold"] });
       cluster.deletePool("first");
     }
     await cluster.settle();
-    await place(cluster, ["b", { annotations: KEY, ...wish, ports: [81] }]);
+    await place(cluster, ["b", { annotations: KEY, ...options, ports: [81] }]);
     expect(addressesOf(cluster, "a", "b")).toEqual({ a: ["10.0.0.1"], b: ["10.0.1.1"] });
     expect(cluster.warnings.flatMap(({ reason, message }) => (reason === "NotShared" ? [message] : []))).toEqual([
-      `10.0.1.1 is assigned to this Service only: 10.0.0.1 is not shared: ${says}`,
+      `10.0.1.1 is assigned to this Service only: 10.0.0.1 is not shared: ${expected}`,
     ]);
   });
 
   test("explains a refusal due to the quota or to a foreign host on the address", async () => {
-    const cluster = scene({ quota: 1, sharing: "AcrossNamespaces" });
+    const cluster = createCluster({ quota: 1, sharing: "AcrossNamespaces" });
     cluster.pool("spare", ["10.0.1.1-10.0.1.9"]);
     await place(cluster, ["a", { annotations: KEY }], ["own", { namespace: "shop" }]);
     await place(cluster, ["b", { namespace: "shop", annotations: KEY, ports: [81] }]);
@@ -233,7 +237,7 @@ describe("a refusal names the other Service and the incompatibility", () => {
   });
 
   test("mentions Services in the same namespace before others with the same key", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     const others = { namespace: "shop", annotations: KEY };
     await place(cluster, ["theirs", others], ["a", { annotations: KEY }], ["b", { annotations: KEY }]);
     expect(cluster.warnings.flatMap(({ reason, message }) => (reason === "NotShared" ? [message] : []))).toEqual([
@@ -243,19 +247,19 @@ describe("a refusal names the other Service and the incompatibility", () => {
   });
 
   test("assigns the address as soon as the port is free", async () => {
-    const cluster = scene();
-    await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: ask }]);
+    const cluster = createCluster();
+    await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: request }]);
     cluster.edit("a", { spec: { ports: [{ name: "p", protocol: "TCP", port: 8080 }] } });
     await cluster.settle();
     expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b"]);
   });
 
   test("assigns the address as soon as the selectors match", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(
       cluster,
       ["a", { annotations: KEY, local: true }],
-      ["b", { annotations: ask, local: true, ports: [81] }],
+      ["b", { annotations: request, local: true, ports: [81] }],
     );
     cluster.edit("a", { spec: { selector: { app: "b" } } });
     await cluster.settle();
@@ -269,55 +273,59 @@ describe("sharing Services that become incompatible", () => {
       name: "externalTrafficPolicy",
       change: { spec: { externalTrafficPolicy: "Local" } },
       back: { spec: { externalTrafficPolicy: "Cluster" } },
-      says: "externalTrafficPolicy",
+      expected: "externalTrafficPolicy",
     },
     {
       name: "ports",
       change: { spec: { ports: [{ name: "p", protocol: "TCP", port: 80 }] } },
       back: { spec: { ports: [{ name: "p", protocol: "TCP", port: 81 }] } },
-      says: "also uses port 80/TCP",
+      expected: "also uses port 80/TCP",
     },
     {
       name: "the key",
       change: { metadata: { annotations: { "berth.dev/sharing-key": "else" } } },
       back: { metadata: { annotations: KEY } },
-      says: "sharing key",
+      expected: "sharing key",
     },
     {
       name: "no key",
       change: { metadata: { annotations: { "berth.dev/sharing-key": null } } },
       back: { metadata: { annotations: KEY } },
-      says: "sharing-key",
+      expected: "sharing-key",
     },
-  ])("both keep the address and are warned until they are compatible again: $name", async ({ change, back, says }) => {
-    const cluster = scene();
-    const both = { a: ["10.0.0.1"], b: ["10.0.0.1"] };
-    await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
-    cluster.edit("b", change);
-    await cluster.settle();
-    for (const isNew of [false, true]) {
-      if (isNew) cluster.restart();
+  ])(
+    "both keep the address and are warned until they are compatible again: $name",
+    async ({ change, back, expected }) => {
+      const cluster = createCluster();
+      const both = { a: ["10.0.0.1"], b: ["10.0.0.1"] };
+      await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
+      cluster.edit("b", change);
+      await cluster.settle();
+      for (const isNew of [false, true]) {
+        if (isNew) cluster.restart();
+        await cluster.settle();
+        expect(addressesOf(cluster, "a", "b")).toEqual(both);
+        for (const [name, other] of [
+          ["a", "b"],
+          ["b", "a"],
+        ] as const) {
+          const begin = `SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/${other}`;
+          expect(cluster.serviceCondition(name).slice(0, begin.length)).toBe(begin);
+          expect(cluster.serviceCondition(name)).toContain(expected);
+        }
+      }
+      cluster.edit("b", back);
       await cluster.settle();
       expect(addressesOf(cluster, "a", "b")).toEqual(both);
-      for (const [name, other] of [
-        ["a", "b"],
-        ["b", "a"],
-      ] as const) {
-        const begin = `SharingConflict: 10.0.0.1 from IPPool first (shared); 10.0.0.1 is shared with default/${other}`;
-        expect(cluster.serviceCondition(name).slice(0, begin.length)).toBe(begin);
-        expect(cluster.serviceCondition(name)).toContain(says);
-      }
-    }
-    cluster.edit("b", back);
-    await cluster.settle();
-    expect(addressesOf(cluster, "a", "b")).toEqual(both);
-    for (const name of ["a", "b"]) expect(cluster.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
-    await place(cluster, ["c", { annotations: KEY, ports: [82] }]);
-    expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b, default/c"]);
-  });
+      for (const name of ["a", "b"])
+        expect(cluster.serviceCondition(name)).toBe("Assigned: 10.0.0.1 from IPPool first");
+      await place(cluster, ["c", { annotations: KEY, ports: [82] }]);
+      expect(cluster.vipTable()).toEqual(["10.0.0.1 of first: default/a, default/b, default/c"]);
+    },
+  );
 
   test("warns both about differing selectors with externalTrafficPolicy Local, until they match again", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     const local = { annotations: KEY, local: true, selector: { app: "web" } };
     await place(cluster, ["a", { ...local, ports: [80] }], ["b", { ...local, ports: [81] }]);
     cluster.edit("b", { spec: { selector: { app: "other" } } });
@@ -335,7 +343,7 @@ describe("sharing Services that become incompatible", () => {
   });
 
   test("lets the only Service on an address change its key, and frees the ports of one that leaves", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.delete("a");
     cluster.annotate("b", { "berth.dev/sharing-key": "new" });
@@ -346,7 +354,7 @@ describe("sharing Services that become incompatible", () => {
   });
 
   test("moves only the Service with berth.dev/renumber to a new address", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.annotate("b", { "berth.dev/renumber": "1" });
     await cluster.settle();
@@ -354,7 +362,7 @@ describe("sharing Services that become incompatible", () => {
   });
 
   test("recreates a deleted shared VirtualIP with all its Services", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.deleteVip("10.0.0.1");
     await cluster.settle();
@@ -363,7 +371,7 @@ describe("sharing Services that become incompatible", () => {
   });
 
   test("restores an entry that was removed from the VirtualIP", async () => {
-    const cluster = scene();
+    const cluster = createCluster();
     await place(cluster, ["a", { annotations: KEY }], ["b", { annotations: KEY, ports: [81] }]);
     cluster.editVip("10.0.0.1", { spec: { services: [] } });
     await cluster.settle();
