@@ -23,7 +23,7 @@ import type { WatchEvent } from "./watches.ts";
 import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
 import type { WebUi, WebUiSource } from "./web-ui/server.ts";
 
-export interface AppOptions {
+interface AppOptions {
   readonly api: KubeApi;
   readonly clock: Clock;
   readonly random: Random;

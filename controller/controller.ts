@@ -28,7 +28,7 @@ import { ServiceReconciler } from "./services/reconciler.ts";
 import { VipReconciler } from "./vips/reconciler.ts";
 import type { WatchEvent } from "./watches.ts";
 
-export interface ControllerDeps extends Caches {
+interface ControllerDeps extends Caches {
   readonly leases: Cache<LeaseSummary>;
   readonly bgpPeers: Cache<PeerWithStatus>;
   readonly renewals: LeaseTracker;

@@ -24,7 +24,7 @@ import { type LeaseSummary, parseLeaseSummary } from "./leases/summary.ts";
 import { LeaseTracker } from "./leases/tracker.ts";
 
 /** The few fields that the controller needs, plus the full object if the web UI is enabled. */
-export type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | undefined };
+type WithFullObject<Summary, Full> = Summary & { readonly full?: Full | undefined };
 
 /** An object was added, changed or deleted. The cache already has its new state. */
 export interface WatchEvent {

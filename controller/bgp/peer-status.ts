@@ -19,7 +19,7 @@ const FIELD_MAX_BYTES = 64;
 const MAX_PROBLEMS_PER_MESSAGE = 3;
 const MAX_NODES_PER_PROBLEM = 4;
 
-export interface PeerStatusPlan {
+interface PeerStatusPlan {
   /** For a merge patch. Undefined if the status is up to date. */
   readonly status: JsonObject | undefined;
   /** The events for what has just gone wrong. */
@@ -28,7 +28,7 @@ export interface PeerStatusPlan {
   readonly down: ReadonlySet<string>;
 }
 
-export interface PeerContext {
+interface PeerContext {
   readonly speakers: readonly Speaker[];
   readonly turn: ResetTurn | undefined;
   readonly failure: ResetFailure | undefined;

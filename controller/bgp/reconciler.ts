@@ -40,7 +40,7 @@ const PEER_STATUS_BYTES_PER_MS = 2_000;
 /** One new route changes the reports of all nodes, and one scan handles them together. */
 const MIN_SCAN_INTERVAL_MS = 200;
 
-export interface BgpReconcilerDeps {
+interface BgpReconcilerDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   /** The namespace of the speakers' Leases. */

@@ -16,7 +16,7 @@ import { compilePool, isFatal } from "../ipam/pools/pool-config.ts";
 const APPLY_QUERY = { fieldManager: "berth-chart", force: "true", fieldValidation: "Strict" };
 
 /** Each value is a list of specs with a `name`. If it is undefined, no object of that kind changes. */
-export type ChartValues = Readonly<Record<"pools" | "bgp.peers", Json | undefined>>;
+type ChartValues = Readonly<Record<"pools" | "bgp.peers", Json | undefined>>;
 
 interface Resource {
   readonly value: keyof ChartValues;

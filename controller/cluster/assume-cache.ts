@@ -4,7 +4,7 @@
  */
 import { compareResourceVersions } from "../../lib/kube/resource-version.ts";
 
-export interface Versioned {
+interface Versioned {
   readonly meta: { readonly resourceVersion: string };
 }
 

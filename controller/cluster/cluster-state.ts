@@ -30,7 +30,7 @@ import { type AssumeCache, createAssumeCache } from "./assume-cache.ts";
 import type { QueueKey } from "./queue-key.ts";
 import { hasServiceLeft, mayUnblockPending, servicesChanged, vipsWithoutPool } from "./wake-triggers.ts";
 
-export interface ClusterStateDeps extends Caches {
+interface ClusterStateDeps extends Caches {
   readonly renewals: LeaseTracker;
   enqueue(key: QueueKey): void;
 }

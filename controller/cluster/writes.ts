@@ -28,7 +28,7 @@ import { parseServiceWithRelevantAnnotations } from "../ipam/rules/relevant-anno
 
 const WRITE_OPTIONS = { query: { fieldManager: FIELD_MANAGER } };
 
-export function vipPath(name?: string): string {
+function vipPath(name?: string): string {
   return apiPath(API_VERSION, "virtualips", name === undefined ? {} : { name });
 }
 

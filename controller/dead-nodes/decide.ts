@@ -12,14 +12,14 @@ export interface ServiceView {
   readonly classLess: boolean;
 }
 
-export interface MarkInput extends ServiceView {
+interface MarkInput extends ServiceView {
   readonly node: string;
   /** All nodes that seem dead. */
   readonly suspects: ReadonlySet<string>;
   readonly nodeCount: number;
 }
 
-export interface MarkDecision {
+interface MarkDecision {
   readonly pod: PodRef;
   /** Why the pod must be left ready, as a clause; undefined if it is to be marked. */
   readonly objection: string | undefined;

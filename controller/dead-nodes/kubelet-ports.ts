@@ -15,7 +15,7 @@ const RETRY_MS = 30_000;
 const SUCCESS_TTL_MS = CHECK_INTERVAL_MS + 2 * RETRY_MS;
 
 /** Resolves with whether the host replied, even if only to refuse the connection. */
-export type TryConnect = (target: { readonly host: string; readonly port: number }) => Promise<boolean>;
+type TryConnect = (target: { readonly host: string; readonly port: number }) => Promise<boolean>;
 
 export const tryConnect: TryConnect = (target) => {
   const socket = connect({ ...target, timeout: CONNECT_TIMEOUT_MS });

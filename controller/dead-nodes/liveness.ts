@@ -11,7 +11,7 @@ import type { LeaseTracker } from "../leases/tracker.ts";
  * - "expired": both Leases have stopped. A node that has only lost the API server looks the same, so pods are marked
  *   only if the kubelet's port has stopped replying too.
  */
-export type Suspicion = "reported" | "expired";
+type Suspicion = "reported" | "expired";
 
 /** By default, a kubelet renews its Lease every 10 to 10.4 s. */
 const KUBELET_EXPIRY_MS = 11_000;

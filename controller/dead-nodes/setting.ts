@@ -17,7 +17,7 @@ import type { WatchEvent } from "../watches.ts";
 import { parsePodSlice } from "./objects.ts";
 import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
 
-export type MarkPodsDeps = Omit<PodMarkerDeps, "slices" | "kubeletRenewals">;
+type MarkPodsDeps = Omit<PodMarkerDeps, "slices" | "kubeletRenewals">;
 
 const PERMISSIONS: readonly Permission[] = [
   { group: "", resource: "pods", verbs: ["get"] },

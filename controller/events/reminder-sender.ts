@@ -16,7 +16,7 @@ import { Reminders } from "./reminders.ts";
 import type { Warning } from "./warning.ts";
 import { serviceWarning } from "./warning.ts";
 
-export interface ReminderSenderDeps {
+interface ReminderSenderDeps {
   readonly clock: Clock;
   /** The namespace in which Berth is installed. */
   readonly namespace: string;

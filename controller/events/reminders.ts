@@ -15,7 +15,7 @@ export interface Reminder {
  * What a group of reminders is about: a Service's request, or the allocation or announcement of an address. The group's
  * name is then the Service's `namespace/name`, or the name of the VirtualIP.
  */
-export type ReminderTopic = "service" | "allocation" | "announcement";
+type ReminderTopic = "service" | "allocation" | "announcement";
 
 interface ReminderGroup {
   readonly topic: ReminderTopic;

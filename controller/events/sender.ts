@@ -20,7 +20,7 @@ import { warningEvent } from "./warning.ts";
 /** An object name can have 253 characters, including the hash that is appended. */
 const MAX_NAME_PREFIX_LENGTH = 200;
 
-export interface WarningDeps {
+interface WarningDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   readonly log: Logger;

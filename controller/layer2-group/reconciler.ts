@@ -22,7 +22,7 @@ import type { LeaseTracker } from "../leases/tracker.ts";
 import type { WatchEvent } from "../watches.ts";
 import { type GroupCandidate, planLayer2Group } from "./members.ts";
 
-export interface Layer2ReconcilerDeps {
+interface Layer2ReconcilerDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   readonly random: Random;

@@ -18,7 +18,7 @@ import { planPoolStatus } from "./status.ts";
 /** The status of one pool is written at most this often. */
 const MIN_STATUS_INTERVAL_MS = 1_000;
 
-export interface PoolStatusReconcilerDeps {
+interface PoolStatusReconcilerDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   warn(warning: Warning): void;

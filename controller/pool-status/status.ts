@@ -22,7 +22,7 @@ import { type ActivePool, findReservedAddress, isInvalid, type PoolEntry } from 
 import { NODE_PORT_HINT, type ReservedAddress } from "../ipam/pools/reserved-addresses.ts";
 import { describeQuarantined } from "../ipam/rules/quarantine.ts";
 
-export const READY_CONDITION = "Ready";
+const READY_CONDITION = "Ready";
 /**
  * Its reason names the announcement mode, for `kubectl get`. A field would be plainer, but server-side apply rejects
  * fields that the installed CRD lacks, and the controller must work with the CRDs of earlier releases.
@@ -35,9 +35,9 @@ const MODE_MESSAGES: Readonly<Record<AnnouncementMode, string>> = {
   external: "Berth only allocates the addresses, because spec.bgp.peers is empty",
 };
 /** Present while addresses stay in use although the pool was shrunk or is being deleted. */
-export const RETAINED_CONDITION = "Retained";
+const RETAINED_CONDITION = "Retained";
 /** Present while addresses of the pool are quarantined. */
-export const QUARANTINED_CONDITION = "Quarantined";
+const QUARANTINED_CONDITION = "Quarantined";
 const DELETING_MESSAGE =
   "The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged";
 const MAX_ITEMS_PER_MESSAGE = 16;
@@ -49,7 +49,7 @@ const MAX_LAST_VALID_SPEC_BYTES = 262_144;
 /** The schema's limit for `status.addresses`. */
 const ADDRESSES_MAX_BYTES = 96_000;
 
-export interface PoolStatusPlan {
+interface PoolStatusPlan {
   readonly status: IPPoolStatus;
   /** The body of a server-side apply on the status. Undefined if the status is up to date. */
   readonly apply: Json | undefined;

@@ -36,7 +36,7 @@ export interface ExecutorDeps {
 }
 
 /** "replan": the plan was based on outdated state. Any newer object has been passed to `observe`. */
-export type ExecutionResult = "done" | "replan" | "not-leader";
+type ExecutionResult = "done" | "replan" | "not-leader";
 
 /** Runs the effects until one fails. Rejects with the API error if planning again at once would not help. */
 export async function executePlan(

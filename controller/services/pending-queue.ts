@@ -12,7 +12,7 @@
  */
 import { addToIndex, type NameIndex, removeFromIndex } from "../../lib/collections/name-index.ts";
 
-export interface PendingService {
+interface PendingService {
   /** `namespace/name`. */
   readonly key: string;
   /** The creationTimestamp. RFC 3339 timestamps in the same time zone sort as strings. */

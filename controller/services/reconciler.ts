@@ -34,7 +34,7 @@ import { executePlan } from "./executor.ts";
 import { PendingQueue } from "./pending-queue.ts";
 import { VipLocks } from "./vip-locks.ts";
 
-export interface ServiceReconcilerDeps {
+interface ServiceReconcilerDeps {
   readonly api: KubeApi;
   readonly clock: Clock;
   readonly log: Logger;

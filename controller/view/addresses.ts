@@ -25,7 +25,7 @@ export interface ClusterCauses {
   readonly nodesWithSpeaker: ReadonlySet<string>;
 }
 
-export interface Diagnosis {
+interface Diagnosis {
   /** In CamelCase. For a problem, it is the reason of the condition that reports it. */
   readonly status: string;
   readonly problems: readonly Problem[];

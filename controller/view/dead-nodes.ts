@@ -26,7 +26,7 @@ import {
  * - "leases": the Leases of its speaker and its kubelet have both expired.
  * - "speaker-lease": its speaker's Lease has expired, and its kubelet's was not read.
  */
-export type DeathEvidence = "probes" | "leases" | "speaker-lease";
+type DeathEvidence = "probes" | "leases" | "speaker-lease";
 
 export interface DeadEndpointsRow {
   /** `namespace/name`. */

@@ -48,7 +48,7 @@ export interface Status {
   readonly endpointsOnDeadNodes: readonly DeadEndpointsRow[];
 }
 
-export interface PoolRow {
+interface PoolRow {
   readonly name: string;
   readonly addresses: string;
   /** One entry for each family in which the pool has addresses. */
@@ -58,7 +58,7 @@ export interface PoolRow {
   readonly warnings: readonly string[];
 }
 
-export interface FamilyUsage {
+interface FamilyUsage {
   readonly family: Family;
   readonly used: string;
   readonly total: string;

@@ -48,7 +48,7 @@ export interface ReadyEndpoints {
  * For how many milliseconds the observer has seen no renewal of each Lease. A Lease's `renewTime` cannot tell this,
  * because it comes from another machine's clock.
  */
-export interface LeaseAges {
+interface LeaseAges {
   readonly controller: number;
   /** By node. A missing entry means 0. */
   readonly speakers: ReadonlyMap<string, number>;

@@ -9,7 +9,7 @@ import { findPoolSpace } from "../ipam/allocation/allocator.ts";
 import { ipOfVipName } from "../ipam/allocation/vips.ts";
 import { hasAddress } from "../ipam/pools/pools.ts";
 
-export const IN_POOL_CONDITION = "InPool";
+const IN_POOL_CONDITION = "InPool";
 
 /** The condition to write. Undefined if it is up to date or there is nothing to report. */
 export function planVipCondition(vip: VirtualIP, allocations: Allocations): DesiredCondition | undefined {

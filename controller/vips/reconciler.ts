@@ -30,7 +30,7 @@ const QUARANTINE_RECHECK_MS = 600_000;
 /** How often to check a VirtualIP that lists no Services although a Service's status still has the address. */
 const CLAIMED_RECHECK_MS = 60_000;
 
-export interface VipReconcilerDeps extends LeaseReadDeps {
+interface VipReconcilerDeps extends LeaseReadDeps {
   readonly clock: Clock;
   readonly log: Logger;
   /** Whether Berth manages Services that have no loadBalancerClass. */

@@ -42,7 +42,7 @@ export function isExpired(reads: LeaseReads): boolean {
   return reads.lastMs - reads.sinceMs >= LEASE_EXPIRY_MS;
 }
 
-export type ReleaseDecision =
+type ReleaseDecision =
   /** In use, or being deleted and waiting only for another program's finalizer. */
   | { readonly type: "stays" }
   /** The VirtualIP has a finalizer from an earlier version of Berth, which would block uninstalling Berth. */

@@ -82,7 +82,7 @@ export interface Allocations {
 const MAX_QUARANTINE_COUNTS = 1_000;
 const MAX_PREVIOUS_VIPS = 10_000;
 
-export interface PendingCreation {
+interface PendingCreation {
   readonly key: string;
   readonly sharingKey: string;
 }

@@ -46,7 +46,7 @@ export interface PoolOrder {
   readonly byLabels?: LabelCache;
 }
 
-export interface LabelCache {
+interface LabelCache {
   /** The label names that occur in the pools' Service selectors. Other labels make no difference. */
   readonly names: ReadonlySet<string>;
   /** Keyed by the names and values of a Service's relevant labels. */

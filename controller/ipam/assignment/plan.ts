@@ -50,7 +50,7 @@ import {
   removeServiceOrDeleteVip,
 } from "./vip-effects.ts";
 
-export interface PlanInput {
+interface PlanInput {
   /** The Service's `namespace/name`. */
   readonly key: string;
   readonly service: Service | undefined;

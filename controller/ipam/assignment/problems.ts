@@ -17,7 +17,7 @@ import { quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
 import { annotationName, POOL_ANNOTATIONS, parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
 
-export type NoAddressReason =
+type NoAddressReason =
   | "BadRequest"
   | "NoPool"
   | "PoolNotFound"

@@ -12,7 +12,7 @@ import { annotationName, IPS_ANNOTATION, IPS_ANNOTATIONS, requestedPoolsOf } fro
 import { joinRefusal, MAX_SERVICES_PER_ADDRESS } from "../rules/sharing.ts";
 
 /** Describes two addresses whose Services have the same sharing key. */
-export interface SplitKey {
+interface SplitKey {
   readonly message: string;
   /**
    * True if one of the two addresses has only one Service, and that Service cannot move to the other address. The

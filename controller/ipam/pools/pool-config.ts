@@ -25,7 +25,7 @@ export interface PoolConfig extends PoolSettings {
   readonly text: string;
 }
 
-export type PoolProblemReason =
+type PoolProblemReason =
   | "InvalidRange"
   /** A range includes addresses that no Service can use, such as loopback, link-local or multicast ones. */
   | "UnusableAddresses"

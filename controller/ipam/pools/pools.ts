@@ -162,7 +162,7 @@ export function findReservedAddress(pool: ActivePool, ip: Ip): ReservedAddress |
 }
 
 /** Whether the pool is limited to certain namespaces or Services. */
-export function isRestricted({ access }: Pick<PoolConfig, "access">): boolean {
+function isRestricted({ access }: Pick<PoolConfig, "access">): boolean {
   const { namespaces, namespaceSelector, serviceSelector } = access;
   return namespaces.length > 0 || namespaceSelector !== undefined || serviceSelector !== undefined;
 }

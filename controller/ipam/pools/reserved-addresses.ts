@@ -64,13 +64,13 @@ export interface ReservedHistory {
 const REMOVED_HOLD_MS = 10_000;
 
 /** The addresses of one Node. The list may also contain host names. */
-export interface NodeAddresses {
+interface NodeAddresses {
   readonly name: string;
   readonly addresses: readonly string[];
 }
 
 /** The interface data that one speaker publishes in its Lease. */
-export interface NodeNetworks {
+interface NodeNetworks {
   readonly node: string;
   readonly subnets: readonly string[];
   readonly gateways?: readonly string[];

@@ -36,7 +36,7 @@ export interface DecidedAllocation {
 }
 
 /** Why a pool refuses a Service, in a message that the user can act on. */
-export interface PoolRuleProblem {
+interface PoolRuleProblem {
   readonly reason: "PoolDeleting" | "PoolNotAllowed" | "QuotaExceeded";
   readonly message: string;
 }

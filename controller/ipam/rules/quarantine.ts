@@ -65,7 +65,7 @@ export function isProxyRuledOut(allocations: Allocations, pools: Pools, { family
 }
 
 /** What to do about an address that a foreign host uses. */
-export type ConflictDecision =
+type ConflictDecision =
   /** Quarantine the address and assign another one. */
   | "quarantine"
   /**

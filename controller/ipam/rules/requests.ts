@@ -94,7 +94,7 @@ export function sharingKeyOf({ meta }: Service): string | undefined {
   return key.ok ? key.value : undefined;
 }
 
-export function parseSharingKey(annotations: Labels): Result<string> {
+function parseSharingKey(annotations: Labels): Result<string> {
   const [first, ...more] = findAnnotations(annotations, SHARING_ANNOTATIONS);
   if (first === undefined) return ok("");
   const other = more.find(({ text }) => text !== first.text);

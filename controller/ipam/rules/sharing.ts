@@ -107,7 +107,7 @@ export function describeSharingConflict(
     : `${vip.address} is shared with ${text}. Make the Services compatible, or move one to a different address`;
 }
 
-export interface Joinable {
+interface Joinable {
   readonly vip: VirtualIP | undefined;
   /**
    * Why the Service could not join a VirtualIP with its sharing key. If there are several, this describes the first one
