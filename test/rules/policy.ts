@@ -1,11 +1,14 @@
 /** The configuration of the coding rules, with the reason for each entry. rules.ts implements the rules. */
 
-/** Which part of the repository may import which other. Everything not named here is forbidden. */
+/**
+ * The folders that each part of the repository may import. Of the controller, the CLI sees only the pure allocation
+ * rules and views, never a reconciler.
+ */
 export const directions: Readonly<Record<string, readonly string[]>> = {
   lib: ["lib"],
   controller: ["controller", "lib"],
   speaker: ["speaker", "lib"],
-  cli: ["cli", "lib", "controller", "speaker"],
+  cli: ["cli", "lib", "controller/ipam", "controller/view", "speaker"],
   scripts: ["scripts", "controller", "speaker"],
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };

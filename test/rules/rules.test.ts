@@ -31,19 +31,13 @@ describe("importDirections", () => {
     ["lib/a.ts", 'import "./b.ts";', []],
     ["controller/a.ts", 'import { b } from "../lib/b.ts";', []],
     ["test/a.ts", 'import { b } from "../speaker/b.ts";', []],
-    ["lib/a.ts", '\nimport { b } from "../speaker/b.ts";', ["2: lib/ may not import speaker/ (speaker/b.ts)"]],
-    ["lib/a.ts", 'import type { B } from "../speaker/b.ts";', ["1: lib/ may not import speaker/ (speaker/b.ts)"]],
-    [
-      "speaker/sockets/a.ts",
-      'export * from "../../controller/b.ts";',
-      ["1: speaker/ may not import controller/ (controller/b.ts)"],
-    ],
-    ["controller/a.ts", 'await import("../test/b.ts");', ["1: controller/ may not import test/ (test/b.ts)"]],
-    [
-      "controller/a.ts",
-      'export { b } from "../scripts/b.ts";',
-      ["1: controller/ may not import scripts/ (scripts/b.ts)"],
-    ],
+    ["cli/a.ts", 'import "../controller/ipam/b.ts";', []],
+    ["cli/a.ts", 'import "../controller/vips/b.ts";', ["1: cli/ may not import controller/vips/b.ts"]],
+    ["lib/a.ts", '\nimport { b } from "../speaker/b.ts";', ["2: lib/ may not import speaker/b.ts"]],
+    ["lib/a.ts", 'import type { B } from "../speaker/b.ts";', ["1: lib/ may not import speaker/b.ts"]],
+    ["speaker/sockets/a.ts", 'export * from "../../controller/b.ts";', ["1: speaker/ may not import controller/b.ts"]],
+    ["controller/a.ts", 'await import("../test/b.ts");', ["1: controller/ may not import test/b.ts"]],
+    ["controller/a.ts", 'export { b } from "../scripts/b.ts";', ["1: controller/ may not import scripts/b.ts"]],
   ])("%s: %s", (path, text, expected) => {
     expect(found(importDirections(readSource(path, text)))).toEqual(expected);
   });

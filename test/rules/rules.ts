@@ -48,13 +48,14 @@ export function importDirections({ path, imports }: Source): Violation[] {
   const allowed = directions[partOf(path)];
   return imports.flatMap((each) => {
     const target = targetOf(path, each);
-    if (target === undefined || allowed === undefined || allowed.includes(partOf(target))) return [];
+    if (target === undefined || allowed === undefined) return [];
+    if (allowed.some((folder) => target.startsWith(`${folder}/`))) return [];
     return {
       file: path,
       line: each.line,
-      rule: `${partOf(path)}/ may not import ${partOf(target)}/ (${target})`,
+      rule: `${partOf(path)}/ may not import ${target}`,
       reason: "imports point one way, so that each program can be read, tested and shipped without the others",
-      remedy: "move what both need to lib/, or pass it as a parameter",
+      remedy: `move what both need to one of ${allowed.join(", ")}, or pass it as a parameter`,
     };
   });
 }
