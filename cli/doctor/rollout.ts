@@ -5,7 +5,7 @@ import { formatList } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
 /** Berth's own objects, as the API server lists them. */
-export interface Workloads {
+interface Workloads {
   readonly daemonSets: readonly Json[];
   readonly deployments: readonly Json[];
   readonly pods: readonly Json[];

@@ -16,7 +16,7 @@ export interface Move {
   readonly keepsConnections: boolean;
 }
 
-export interface RebalancePlan {
+interface RebalancePlan {
   readonly moves: readonly Move[];
   /** The number of addresses afterwards on each node that has or may have one, sorted by node name. */
   readonly counts: readonly (readonly [node: string, count: number])[];

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { pipeline } from "node:stream";
 
-export interface ConnectProxy {
+interface ConnectProxy {
   readonly url: string;
   /** The host and port of each CONNECT request. */
   readonly requested: readonly string[];

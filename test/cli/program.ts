@@ -13,13 +13,13 @@ import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.
 import type { Lists } from "./fixtures.ts";
 import { lookUp } from "./fixtures.ts";
 
-export interface CliResult {
+interface CliResult {
   readonly code: number | null;
   readonly out: string;
   readonly error: string;
 }
 
-export interface FakeClusterOptions {
+interface FakeClusterOptions {
   /** The user that the API server authenticates the CLI as. */
   readonly user?: string;
   /** HTTP methods that this user may not use. */

@@ -27,7 +27,7 @@ const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, boolCoreTag, intJsonTag, me
 const TAB_WIDTHS = [2, 4, 8];
 const SECRET_PATTERN = /passw|secret|token|key/i;
 
-export interface Documents {
+interface Documents {
   readonly values: readonly Json[];
   /** True if the text was not valid YAML, but every repair that parsed gave the same documents. */
   readonly isRepaired: boolean;

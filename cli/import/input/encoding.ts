@@ -1,6 +1,6 @@
 /** Decodes the bytes of a file into text, detecting the encoding. */
 
-export interface DecodedText {
+interface DecodedText {
   readonly text: string;
   /** Set if the bytes were not Unicode. Their code page cannot be detected, so this one was assumed. */
   readonly guessedEncoding?: "windows-1252";

@@ -42,7 +42,7 @@ export interface SourceList {
 }
 
 /** Something that was not read, but may matter. `warning` says why. */
-export interface SkippedSource {
+interface SkippedSource {
   readonly name: string;
   readonly warning: string;
 }

@@ -1,6 +1,6 @@
 /** Converts regular expressions for interface names into the globs (`*` and `?`) that an IPPool accepts. */
 
-export interface InterfaceGlobs {
+interface InterfaceGlobs {
   readonly globs: readonly string[];
   /** False if the globs also match names that the expression does not. */
   readonly isExact: boolean;

@@ -45,7 +45,6 @@ export const metallbMatchers: ProductMatchers = {
    */
   textPattern:
     /address-pools["']?\s*:|kind["']?\s*:\s*["']?(IPAddressPool|AddressPool|L2Advertisement|BGPAdvertisement)\b|^(?=.*metallb\.io).*kind["']?\s*:\s*["']?(BGPPeer|BFDProfile|Community)\b/s,
-  /** The prefix of the settings when they are passed to Helm as individual parameters. */
   helmParameterPrefix: "configInline.",
 };
 

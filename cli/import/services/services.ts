@@ -36,7 +36,7 @@ export interface ServicePatch {
   readonly spec?: { readonly loadBalancerIP: null };
 }
 
-export interface MigrationPlan {
+interface MigrationPlan {
   readonly patches: readonly ServicePatch[];
   /** Addresses that are in use but belong to no imported pool. They get a pool of their own. */
   readonly unpooledAddresses: readonly Ip[];

@@ -11,7 +11,7 @@ import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { readCrd, schemaOf, violations } from "../../crds/schema.ts";
 
-export interface ImportOutput {
+interface ImportOutput {
   /** IPPool specs by name. */
   readonly pools: Readonly<Record<string, JsonObject>>;
   /** BGPPeer specs by name. */
