@@ -5,6 +5,7 @@
 
 import { parseIp, virtualIpName } from "../lib/address/ip.ts";
 import type { Json, JsonObject } from "../lib/model/decode.ts";
+import { fields } from "../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../lib/model/service.ts";
 import { type Holder, parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
@@ -17,6 +18,16 @@ export function must<T>(value: T | undefined): T {
 type Strings = Readonly<Record<string, string>>;
 
 const DELETED_AT = "2026-01-02T00:00:00Z";
+
+/** Returns a copy in which these fields of the spec are replaced. */
+export function withSpec(object: Json, spec: object): Json {
+  return { ...fields(object), spec: { ...fields(fields(object)["spec"]), ...spec } };
+}
+
+/** Returns a copy in which these fields of the metadata are replaced. */
+export function withMetadata(object: Json, metadata: JsonObject): Json {
+  return { ...fields(object), metadata: { ...fields(fields(object)["metadata"]), ...metadata } };
+}
 
 export function pool(name: string, addresses: readonly string[], spec: object = {}, metadata: JsonObject = {}): Json {
   return { metadata: { name, uid: name, generation: 1, ...metadata }, spec: { addresses, ...spec } };

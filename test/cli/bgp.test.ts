@@ -19,7 +19,7 @@ import { BGP_ANNOTATION } from "../../lib/model/bgp/report.ts";
 import { NO_LAYER2 } from "../../lib/model/bgp/rules.ts";
 import { fields, items, type Json } from "../../lib/model/decode.ts";
 import { l2RulesJson } from "../../lib/model/selector.ts";
-import { controller, node, pool, service, slice, speaker, vip } from "../objects.ts";
+import { controller, node, pool, service, slice, speaker, vip, withMetadata, withSpec } from "../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, observe } from "./fixtures.ts";
 
 /** Outside the nodes' subnet. */
@@ -45,7 +45,7 @@ function bgpPool(bgp: Json, externalTrafficPolicy = "Cluster"): Lists {
   const services = items(spec["services"]).map((entry) => ({ ...fields(entry), externalTrafficPolicy }));
   return {
     ippools: [pool("lan", ["192.0.2.10-192.0.2.20"], { bgp })],
-    virtualips: [{ ...base, spec: { ...spec, services, bgp, l2: l2RulesJson(NO_LAYER2) } }],
+    virtualips: [withSpec(base, { services, bgp, l2: l2RulesJson(NO_LAYER2) })],
   };
 }
 
@@ -71,8 +71,7 @@ const BFD_DOWN = reports(
 );
 
 function bothModes(): Lists {
-  const base = fields(vip("10.0.0.10", "web", { holder: "n1" }));
-  const virtualips = [{ ...base, spec: { ...fields(base["spec"]), bgp: {} } }];
+  const virtualips = [withSpec(vip("10.0.0.10", "web", { holder: "n1" }), { bgp: {} })];
   return { ...HEALTHY_CLUSTER, virtualips, ...reports(IDLE, { announced: ["10.0.0.10"] }) };
 }
 
@@ -262,7 +261,7 @@ describe("doctor", () => {
   function appliedWithNull(object: Json, field: string): Json {
     const applied = JSON.stringify({ spec: { [field]: null } });
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": applied };
-    return { ...fields(object), metadata: { ...fields(fields(object)["metadata"]), annotations } };
+    return withMetadata(object, { annotations });
   }
 
   const IBGP = { bgppeers: [peer({ localASN: 65_000 })] };

@@ -5,9 +5,9 @@ import { runChecks } from "../../cli/doctor/checks.ts";
 import { checkHolder } from "../../cli/explain/holder.ts";
 import { renderStatus } from "../../cli/output/status.ts";
 import { buildStatus } from "../../controller/view/status.ts";
-import { fields, type Json } from "../../lib/model/decode.ts";
+import type { Json } from "../../lib/model/decode.ts";
 import { LAYER2_KEY, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
-import { controller, node, pool, speaker, vip } from "../objects.ts";
+import { controller, node, pool, speaker, vip, withMetadata, withSpec } from "../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, observe } from "./fixtures.ts";
 
 const NAMES = Array.from({ length: 1_000 }, (_, index) => `n${index + 1}`);
@@ -17,16 +17,14 @@ const ISOLATED = { "berth.dev/hearing": '{"eth0":false}' };
 /** `leaseOf` can replace a node's Lease. */
 function largeCluster(layer2Nodes: number, leaseOf: (name: string) => Json | undefined = () => undefined): Lists {
   const l2 = { nodeSelector: { matchLabels: EDGE } };
-  const address = fields(vip("10.0.0.10", "web", { holder: "n1" }));
   const leases = NAMES.map((name, index) => {
-    const lease = fields(leaseOf(name) ?? speaker(name));
     const labels = { [LAYER2_KEY]: String(index < layer2Nodes) };
-    return { ...lease, metadata: { ...fields(lease["metadata"]), labels } };
+    return withMetadata(leaseOf(name) ?? speaker(name), { labels });
   });
   return {
     ...HEALTHY_CLUSTER,
     ippools: [pool("lan", ["10.0.0.10-10.0.0.11"], { l2 })],
-    virtualips: [{ ...address, spec: { ...fields(address["spec"]), l2 } }],
+    virtualips: [withSpec(vip("10.0.0.10", "web", { holder: "n1" }), { l2 })],
     nodes: NAMES.map((name, index) => node(name, index < layer2Nodes ? EDGE : {})),
     leases: [...leases, controller()],
   };

@@ -5,8 +5,7 @@ import { readCluster } from "../../cli/cluster/read.ts";
 import { runChecks } from "../../cli/doctor/checks.ts";
 import { explainAddress } from "../../cli/explain/address.ts";
 import { explainService } from "../../cli/explain/service.ts";
-import { fields } from "../../lib/model/decode.ts";
-import { node, pool, service, vip } from "../objects.ts";
+import { node, pool, service, vip, withSpec } from "../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject } from "./fixtures.ts";
 
 async function conclusion(changes: Lists, text = "svc/web"): Promise<string> {
@@ -44,16 +43,16 @@ test.each([
     service("web", { annotations, ip: "10.0.0.10", condition: ["Assigned", ""] }),
     service("dns", { annotations, spec: { ports: [{ port: 53 }] } }),
   ];
-  const virtualips = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns")]
-    .map(fields)
-    .map((one) => ({ ...one, spec: { ...fields(one["spec"]), sharingKey: "dns" } }));
+  const virtualips = [vip("10.0.0.10", "web", { holder: "n1" }), vip("10.0.0.11", "dns")].map((one) =>
+    withSpec(one, { sharingKey: "dns" }),
+  );
   expect(await conclusion({ services, virtualips })).toMatch(
     new RegExp(`^Sharing key "dns" is split across .* with the ${name} annotation$`),
   );
 });
 
 test("doctor warns of an overlap with a pod CIDR without failing", async () => {
-  const nodes = [{ ...fields(node("n1")), spec: { podCIDRs: ["10.0.0.0/24"] } }];
+  const nodes = [withSpec(node("n1"), { podCIDRs: ["10.0.0.0/24"] })];
   const message = expect.stringContaining("IPPool lan: warning: spec.addresses overlaps the pod CIDR 10.0.0.0/24");
   expect(await doctor({ nodes })).toContainEqual({ isGood: true, isWarning: true, message });
 });

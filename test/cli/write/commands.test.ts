@@ -6,7 +6,7 @@ import { drainNode, moveAddresses, pinAddresses, renumberPool, undrainNode } fro
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import { node, pool, type ServiceParts, service, speaker, vip } from "../../objects.ts";
+import { node, pool, type ServiceParts, service, speaker, vip, withMetadata, withSpec } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 /** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
@@ -71,9 +71,10 @@ describe("move: a request that is not carried out", () => {
 
   /** The VirtualIP keeps its holder and shows `request`. */
   function stuck(request: string, sleep: Session["sleep"] = async () => undefined, canRemove = true) {
-    const held = fields(vip("10.0.0.10", "web", { holder: "n1" }));
-    const metadata = { ...fields(held["metadata"]), annotations: { "berth.dev/move-to": request } };
-    const { session, print } = createSession({ virtualips: [{ ...held, metadata }] });
+    const held = withMetadata(vip("10.0.0.10", "web", { holder: "n1" }), {
+      annotations: { "berth.dev/move-to": request },
+    });
+    const { session, print } = createSession({ virtualips: [held] });
     const removals: Json[] = [];
     const patch: KubeApi["patch"] = async (_path, type, body) => {
       if (type === "json" && !canRemove) throw new Error("connection lost");
@@ -213,8 +214,7 @@ test.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
 
 test("renumber accepts a deleted pool whose addresses are still in use", async () => {
   const { session, printed, print } = createSession({ ippools: [pool("new", ["10.0.0.20"])] }, (lists) => {
-    const moved = fields(vip("10.0.0.20", "web"));
-    lists["virtualips"] = [{ ...moved, spec: { ...fields(moved["spec"]), pool: "new" } }];
+    lists["virtualips"] = [withSpec(vip("10.0.0.20", "web"), { pool: "new" })];
   });
   await renumberPool(session, "lan", print);
   expect(printed).toEqual(["default/web: 10.0.0.10 → 10.0.0.20"]);

@@ -1,8 +1,8 @@
 import { expect, test } from "@jest/globals";
 import { rebalance } from "../../../cli/write/rebalance.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
-import { fields, type Json } from "../../../lib/model/decode.ts";
-import { node, slice, speaker, vip } from "../../objects.ts";
+import type { Json } from "../../../lib/model/decode.ts";
+import { node, slice, speaker, vip, withSpec } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 const NODES = ["n1", "n2", "n3"];
@@ -11,10 +11,7 @@ const keeping = (name: string, instance = `${name}/1`): Json =>
 
 /** One address per holder, all with these `l2` rules. */
 function vipsOn(holders: readonly string[], spec: object = {}): readonly Json[] {
-  return holders.map((holder, at) => {
-    const object = fields(vip(`10.0.0.${10 + at}`, "web", { holder }));
-    return { ...object, spec: { ...fields(object["spec"]), ...spec } };
-  });
+  return holders.map((holder, at) => withSpec(vip(`10.0.0.${10 + at}`, "web", { holder }), spec));
 }
 
 async function preview(lists: Lists): Promise<readonly string[]> {

@@ -4,9 +4,9 @@ import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
 import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
-import { node, pool, service, vip } from "../../objects.ts";
+import { node, pool, service, vip, withSpec } from "../../objects.ts";
 import { type ServedPage, servePage } from "../web-ui/page-server.ts";
-import { bgpSpeaker, notAnnounced, withSpec } from "./fixtures.ts";
+import { bgpSpeaker, notAnnounced } from "./fixtures.ts";
 
 const NODES = ["node-1", "node-2", "node-3"];
 const ROUTED = ["10.50.0.1", "2001:db8:50::1"];

@@ -2,13 +2,9 @@
 
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { NO_LAYER2 } from "../../../lib/model/bgp/rules.ts";
-import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
+import type { Json } from "../../../lib/model/decode.ts";
 import { l2RulesJson } from "../../../lib/model/selector.ts";
-import { speaker, vip } from "../../objects.ts";
-
-export function withSpec(object: Json, spec: JsonObject): Json {
-  return { ...fields(object), spec: { ...fields(fields(object)["spec"]), ...spec } };
-}
+import { speaker, vip, withSpec } from "../../objects.ts";
 
 export function notAnnounced(reason: string, message: string): object {
   return { type: "Announced", status: "False", reason, message };

@@ -6,8 +6,8 @@ import { formatAffected } from "../../../controller/view/problems.ts";
 import { buildStatus, formatAnnouncers, type Status } from "../../../controller/view/status.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { HEALTHY_CLUSTER, type Lists, loadSubject } from "../../cli/fixtures.ts";
-import { controller, pool, service, speaker, vip } from "../../objects.ts";
-import { bgpSpeaker, bgpVip, notAnnounced, withSpec } from "./fixtures.ts";
+import { controller, pool, service, speaker, vip, withSpec } from "../../objects.ts";
+import { bgpSpeaker, bgpVip, notAnnounced } from "./fixtures.ts";
 
 const DOWN = { peer: "router", address: "10.0.0.1", reason: "Unreachable", message: "no response" };
 const UP = { peer: "other", address: "10.0.0.2", isEstablished: true };
