@@ -36,7 +36,8 @@ export class ApiClient {
 
   /** Starts a watch that never ends and calls `onLine` for each event. Resolves once the watch is open. */
   async watch(path: string, onLine: (line: string) => void): Promise<void> {
-    const response = await this.#send("GET", `${path}?watch=true`, {}, undefined);
+    // Without a resourceVersion, the server waits for its cache to catch up, and may end the watch if nothing changes.
+    const response = await this.#send("GET", `${path}?watch=true&resourceVersion=0`, {}, undefined);
     if (response.statusCode !== 200) throw new Error(`watch of ${path}: ${await textOf(response)}`);
     let rest = "";
     response.setEncoding("utf8").on("data", (text: string) => {
