@@ -11,20 +11,19 @@
  */
 
 /**
- * Run by every `make test`, in seven minutes altogether. To keep to that time, move a test to EXTENDED_TESTS whenever
+ * Run by every `make test`, in five minutes altogether. To keep to that time, move a test to EXTENDED_TESTS whenever
  * you add one here.
  */
 export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
-  smoke: 90,
-  crds: 30,
-  allocation: 115,
-  bgp: 60,
+  smoke: 70,
+  crds: 25,
+  allocation: 55,
+  bgp: 50,
   /** Unplugs a node's network cable. */
-  "matrix/cable": 20,
-  "matrix/sigterm": 20,
-  "matrix/split": 30,
+  "matrix/cable": 35,
+  "matrix/sigterm": 30,
   /** A node dies with one of a Service's two pods, with markPodsNotReady. */
-  "matrix/dead-node/marked/holder": 50,
+  "matrix/dead-node/marked/holder": 35,
 };
 
 /**
@@ -70,7 +69,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "address-retention": 120,
   nodes: 90,
   "no-disruption": 590,
-  pools: 240,
+  pools: 70,
   "raw-socket": 5,
   /** Half of this time is spent building the release. */
   release: 270,
@@ -127,6 +126,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/node": 30,
   "matrix/notready": 80,
   "matrix/rollout": 40,
+  "matrix/split": 40,
 };
 
 /**

@@ -64,8 +64,8 @@ describe("the lab scenarios", () => {
     expect(unselectedFolders(["smoke"]).map((folder) => `tests/${folder}`)).toEqual(folders);
   });
 
-  test("those run by `make test` take seven minutes", () => {
-    expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(420);
+  test("those run by `make test` take five minutes", () => {
+    expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(300);
   });
 
   test("every other scenario is in one slice, and no slice exceeds the time limit", () => {
