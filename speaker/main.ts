@@ -115,6 +115,7 @@ function createContext(
       if (name !== node) return;
       heartbeat.observeLease(lease);
       leaseOwner.observeLease(lease);
+      if (lease !== undefined) forEachProtocol((protocol) => protocol.onOwnLease?.(lease));
     },
     onScope: (scope) => forEachProtocol((protocol) => protocol.onScope?.(scope)),
     onLogLevel: createLogLevelHandler(log, node),

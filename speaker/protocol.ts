@@ -20,6 +20,8 @@ export interface Protocol {
   onWatchEvent?(event: WatchEvent): void;
   /** Takes any speaker's Lease that is within the watches' scope; undefined if it was deleted. */
   onLease?(node: string, lease: SpeakerLease | undefined): void;
+  /** Takes this node's Lease again, after `onLease` and after the heartbeat has seen it. */
+  onOwnLease?(lease: SpeakerLease): void;
   /** Called once the watches have the scope that `Watches.setScope` requested. */
   onScope?(scope: WatchScope): void;
   /** A protocol may act for the node only between the events "acting" and "handed-over" or "lost". */

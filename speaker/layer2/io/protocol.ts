@@ -83,7 +83,10 @@ export class Layer2Protocol implements Protocol {
 
   onLease(node: string, lease: SpeakerLease | undefined): void {
     this.#speaker.post({ type: "lease", input: lease ? { type: "lease", lease } : { type: "gone", node } });
-    if (node === this.#context.node && lease !== undefined) this.#membership.onOwnLease(lease);
+  }
+
+  onOwnLease(lease: SpeakerLease): void {
+    this.#membership.onOwnLease(lease);
   }
 
   onScope(scope: WatchScope): void {
