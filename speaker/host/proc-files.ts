@@ -7,13 +7,17 @@ import { parseRouteTable, type RouteTable } from "./route-table.ts";
 
 const IPV4_CONF_DIR = "/proc/sys/net/ipv4/conf";
 
-export function readRouteTable(): RouteTable {
-  return parseRouteTable(...readRouteFiles());
-}
+let lastRoutes: { readonly ipv4: string; readonly ipv6: string; readonly table: RouteTable } | undefined;
 
-/** The input of `parseRouteTable`, for a caller that parses it only when it has changed. */
-export function readRouteFiles(): readonly [ipv4: string, ipv6: string] {
-  return [readFileOrEmpty("/proc/net/route"), readFileOrEmpty("/proc/net/ipv6_route")];
+/**
+ * Returns the same object for as long as the files are unchanged. Routes rarely change, several components poll them,
+ * and parsing them costs more than reading them.
+ */
+export function readRouteTable(): RouteTable {
+  const [ipv4, ipv6] = [readFileOrEmpty("/proc/net/route"), readFileOrEmpty("/proc/net/ipv6_route")];
+  if (lastRoutes?.ipv4 !== ipv4 || lastRoutes.ipv6 !== ipv6)
+    lastRoutes = { ipv4, ipv6, table: parseRouteTable(ipv4, ipv6) };
+  return lastRoutes.table;
 }
 
 /** Reads the dump of all IPv4 routing tables. Unlike /proc/net/route, it includes local routes. */

@@ -3,12 +3,12 @@
  * inputs to the main loop.
  */
 import { gatewaysByInterface, withGateways } from "../../host/gateways.ts";
-import { readFibTrie, readKernelSetting, readRouteFiles } from "../../host/proc-files.ts";
+import { readFibTrie, readKernelSetting, readRouteTable } from "../../host/proc-files.ts";
 import { withProxyArp } from "../../host/proxy-arp.ts";
 import { withReturnRoutes } from "../../host/return-routes.ts";
 import { findReversePathDrops } from "../../host/reverse-path.ts";
 import { withRouteMetrics } from "../../host/route-metrics.ts";
-import { parseRouteTable } from "../../host/route-table.ts";
+import type { RouteTable } from "../../host/route-table.ts";
 import type { Link } from "../../sockets/link.ts";
 import { usableInterfaces } from "../candidates/interfaces.ts";
 import { localAddresses, parseLocalRoutes } from "../candidates/kernel-replies.ts";
@@ -24,8 +24,9 @@ export class KernelReader {
   readonly #post: (input: SpeakerInput) => void;
   #links: readonly Link[] | undefined;
   #readCount = 0;
-  /** The routes and settings of the last poll. They rarely change, and parsing them costs more than reading them. */
-  #lastReading = "";
+  /** The routes and the settings (as JSON) of the last poll. While they are unchanged, nothing is derived again. */
+  #lastRoutes: RouteTable | undefined;
+  #lastSettings = "";
   /** The last value posted, as JSON, by input type. */
   readonly #lastPosted = new Map<string, string>();
 
@@ -43,7 +44,7 @@ export class KernelReader {
    */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
-    this.#lastReading = "";
+    this.#lastRoutes = undefined;
     this.#lastPosted.delete("worker");
     this.read();
   }
@@ -52,16 +53,16 @@ export class KernelReader {
   read(): void {
     if (this.#links === undefined) return;
     const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);
-    const routeFiles = readRouteFiles();
+    const routes = readRouteTable();
     const arpIgnore = readKernelSetting("arp_ignore", interfaces);
     const rpFilter = readKernelSetting("rp_filter", interfaces);
     const proxyArp = readKernelSetting("proxy_arp", interfaces);
     const isFibTrieDue = this.#readCount++ % READS_PER_FIB_TRIE_READ === 0;
-    const reading = JSON.stringify([routeFiles, [...arpIgnore], [...rpFilter], [...proxyArp]]);
-    if (reading === this.#lastReading && !isFibTrieDue) return;
-    this.#lastReading = reading;
+    const settings = JSON.stringify([[...arpIgnore], [...rpFilter], [...proxyArp]]);
+    if (routes === this.#lastRoutes && settings === this.#lastSettings && !isFibTrieDue) return;
+    this.#lastRoutes = routes;
+    this.#lastSettings = settings;
     this.#postIfChanged({ type: "arp-ignore", byInterface: arpIgnore }, [...arpIgnore]);
-    const routes = parseRouteTable(...routeFiles);
     const gateways = gatewaysByInterface(routes);
     this.#postIfChanged({ type: "gateways", byInterface: gateways }, [...gateways]);
     const reversePathDrops = findReversePathDrops(routes, rpFilter, this.#links);
