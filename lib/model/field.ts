@@ -63,7 +63,10 @@ export function fieldsJson<F extends Fields>(declared: F, values: Values<F>): Js
   return result;
 }
 
-/** Copies the declared fields. Absent ones become undefined, so that spreading the copy over older values clears them. */
+/**
+ * Copies the declared fields, absent ones as undefined. The result is thus `Required`, which a hand-written copy that
+ * omits an optional field is not.
+ */
 export function pickFields<F extends Fields>(declared: F, source: Values<F>): Required<Values<F>> {
   const values: Readonly<Record<string, unknown>> = source;
   return Object.fromEntries(Object.keys(declared).map((name) => [name, values[name]])) as Required<Values<F>>;

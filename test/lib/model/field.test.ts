@@ -50,8 +50,8 @@ describe("fieldsJson", () => {
   });
 });
 
-test("spreading picked fields replaces all declared ones and no others", () => {
-  const source = { ...MINIMAL, extra: "new" };
-  const merged = { ...{ note: "old", extra: "old" }, ...field.pickFields(FIELDS, source) };
-  expect(merged).toEqual({ ...MINIMAL, extra: "old" });
+test("pickFields copies every declared field, even an absent one, and no others", () => {
+  const source = { ...MINIMAL, note: "a", extra: true };
+  const expected = { ...MINIMAL, note: "a", feature: undefined, ports: undefined };
+  expect(field.pickFields(FIELDS, source)).toStrictEqual(expected);
 });
