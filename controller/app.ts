@@ -19,8 +19,7 @@ import { createWarningSender } from "./events/sender.ts";
 import { Layer2Reconciler } from "./layer2-group/reconciler.ts";
 import type { LeaderEvent } from "./leader/leader.ts";
 import { Leader } from "./leader/leader-loop.ts";
-import type { WatchEvent } from "./watches.ts";
-import { createWatches, type Watches, type WatchHandlers } from "./watches.ts";
+import { createWatches, type WatchEvent, type Watches, type WatchHandlers } from "./watches.ts";
 import type { WebUi, WebUiSource } from "./web-ui/server.ts";
 
 interface AppOptions {
@@ -35,7 +34,7 @@ interface AppOptions {
   readonly podName: string;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
-  /** Whether the speakers probe free pool addresses to find other hosts that use them. */
+  /** Whether the speakers probe free pool addresses for foreign hosts. */
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
   /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */

@@ -5,8 +5,7 @@
 
 import type { KubeApi } from "../lib/kube/api.ts";
 import type { Cache } from "../lib/kube/informer.ts";
-import type { Outcome } from "../lib/kube/reconcile-loop.ts";
-import { DONE } from "../lib/kube/reconcile-loop.ts";
+import { DONE, type Outcome } from "../lib/kube/reconcile-loop.ts";
 import type { PeerWithStatus } from "../lib/model/bgp/peer.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../lib/model/next-addresses.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
@@ -14,8 +13,7 @@ import { assertNever } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import { BgpReconciler } from "./bgp/reconciler.ts";
 import { ClusterState } from "./cluster/cluster-state.ts";
-import type { QueueKey } from "./cluster/queue-key.ts";
-import { formatQueueKey, parseQueueKey } from "./cluster/queue-key.ts";
+import { formatQueueKey, parseQueueKey, type QueueKey } from "./cluster/queue-key.ts";
 import { ReminderSender } from "./events/reminder-sender.ts";
 import type { Warning } from "./events/warning.ts";
 import { formatNextAddresses } from "./ipam/allocation/next-addresses.ts";

@@ -3,15 +3,13 @@
 import type { Informer, InformerOptions, KubeApi } from "../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
-import type { PeerWithStatus } from "../lib/model/bgp/peer.ts";
-import { parsePeerWithStatus } from "../lib/model/bgp/peer.ts";
+import { type PeerWithStatus, parsePeerWithStatus } from "../lib/model/bgp/peer.ts";
 import type { Json } from "../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../lib/model/ip-pool.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
 import { type Namespace, parseNamespace } from "../lib/model/namespace.ts";
 import { type Node, type NodeAddressList, parseNode, parseNodeAddresses } from "../lib/model/node.ts";
-import type { Service } from "../lib/model/service.ts";
-import { parseServiceCidr, SERVICE_CIDR_API, type ServiceCidr } from "../lib/model/service.ts";
+import { parseServiceCidr, SERVICE_CIDR_API, type Service, type ServiceCidr } from "../lib/model/service.ts";
 import {
   nodeOfLeaseKey,
   parseSpeakerLease,

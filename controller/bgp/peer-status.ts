@@ -1,6 +1,11 @@
 /** Derives the status of a BGPPeer from the speakers' reports. */
-import type { NodeSession, PeerWithStatus } from "../../lib/model/bgp/peer.ts";
-import { type BGPPeer, RESET_FAILED, type ResetTurn } from "../../lib/model/bgp/peer.ts";
+import {
+  type BGPPeer,
+  type NodeSession,
+  type PeerWithStatus,
+  RESET_FAILED,
+  type ResetTurn,
+} from "../../lib/model/bgp/peer.ts";
 import type { SessionReport } from "../../lib/model/bgp/report.ts";
 import {
   conditionJson,

@@ -18,8 +18,7 @@ import {
 } from "../ipam/allocation/allocations.ts";
 import { poolOf } from "../ipam/allocation/allocator.ts";
 import { ipOfVipName, knownForeignMac } from "../ipam/allocation/vips.ts";
-import type { Caches, PlanContext } from "../ipam/context.ts";
-import { loadAllocations, loadPools, rebuildAllocator } from "../ipam/context.ts";
+import { type Caches, loadAllocations, loadPools, type PlanContext, rebuildAllocator } from "../ipam/context.ts";
 import { type PoolEntry, type Pools, setPool } from "../ipam/pools/pools.ts";
 import { ReservedAddressSource } from "../ipam/pools/reserved-address-source.ts";
 import { vipsToReevaluate } from "../ipam/rules/quarantine.ts";

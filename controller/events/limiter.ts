@@ -1,8 +1,7 @@
 /** Limits the rate of Warning events. The same warning is sent at most once in ten minutes. */
 
 import { NOTE_MAX_BYTES, truncateToBytes } from "../../lib/model/text.ts";
-import type { TokenBucket } from "../../lib/rate/token-bucket.ts";
-import { createTokenBucket, refill, spendTokens } from "../../lib/rate/token-bucket.ts";
+import { createTokenBucket, refill, spendTokens, type TokenBucket } from "../../lib/rate/token-bucket.ts";
 import type { Warning } from "./warning.ts";
 
 export interface EventLimiter {

@@ -2,8 +2,7 @@
 
 import type { Cache } from "../../lib/kube/informer.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { Service } from "../../lib/model/service.ts";
-import { serviceKey } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
@@ -11,10 +10,8 @@ import { problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.
 import type { Plan } from "../ipam/assignment/effects.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { addressReminders, noSpeakerReminder, serviceReminders, vipReminders } from "./ongoing-warnings.ts";
-import type { Reminder } from "./reminders.ts";
-import { Reminders } from "./reminders.ts";
-import type { Warning } from "./warning.ts";
-import { serviceWarning } from "./warning.ts";
+import { type Reminder, Reminders } from "./reminders.ts";
+import { serviceWarning, type Warning } from "./warning.ts";
 
 interface ReminderSenderDeps {
   readonly clock: Clock;

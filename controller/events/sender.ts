@@ -14,8 +14,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { eventsDropped } from "../metrics.ts";
 import { admitEvent, initialEventLimiter } from "./limiter.ts";
-import type { Warning } from "./warning.ts";
-import { warningEvent } from "./warning.ts";
+import { type Warning, warningEvent } from "./warning.ts";
 
 /** An object name can have 253 characters, including the hash that is appended. */
 const MAX_NAME_PREFIX_LENGTH = 200;

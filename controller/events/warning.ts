@@ -1,7 +1,6 @@
 /** The Warning events for Services, pools, BGPPeers and pods. Success produces no event. */
 
-import type { EventToWrite } from "../../lib/model/event.ts";
-import { buildEvent } from "../../lib/model/event.ts";
+import { buildEvent, type EventToWrite } from "../../lib/model/event.ts";
 import type { ObjectMeta } from "../../lib/model/meta.ts";
 import type { Service } from "../../lib/model/service.ts";
 import type { Notice } from "../ipam/assignment/effects.ts";

@@ -3,16 +3,19 @@
 import type { Cache } from "../../lib/kube/informer.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { Namespace } from "../../lib/model/namespace.ts";
-import type { Service } from "../../lib/model/service.ts";
-import { serviceKey } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
-import type { Allocations } from "./allocation/allocations.ts";
-import { createAllocations, setPools, setRequests, setService, setVip } from "./allocation/allocations.ts";
-import type { Pools } from "./pools/pools.ts";
-import { activePools, setPool } from "./pools/pools.ts";
-import type { ReservedAddressCaches } from "./pools/reserved-address-source.ts";
-import { ReservedAddressSource } from "./pools/reserved-address-source.ts";
+import {
+  type Allocations,
+  createAllocations,
+  setPools,
+  setRequests,
+  setService,
+  setVip,
+} from "./allocation/allocations.ts";
+import { activePools, type Pools, setPool } from "./pools/pools.ts";
+import { type ReservedAddressCaches, ReservedAddressSource } from "./pools/reserved-address-source.ts";
 import type { RuleContext } from "./rules/pool-rules.ts";
 import { isProxyRuledOut } from "./rules/quarantine.ts";
 import { requestedIps } from "./rules/requests.ts";

@@ -5,15 +5,13 @@
 
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
-import type { Service } from "../../lib/model/service.ts";
-import { serviceKey } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Observation } from "../cluster/cluster-state.ts";
 import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "../cluster/writes.ts";
-import type { Warning } from "../events/warning.ts";
-import { serviceWarning } from "../events/warning.ts";
+import { serviceWarning, type Warning } from "../events/warning.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import type { Effect, ObjectVersion } from "../ipam/assignment/effects.ts";
 import { addressCollisions, writes } from "../metrics.ts";

@@ -1,15 +1,12 @@
 /** Reconciles Services: plans from the current state, executes the plan, and retries the Services that are pending. */
 
-import type { Ip } from "../../lib/address/ip.ts";
-import { virtualIpName } from "../../lib/address/ip.ts";
+import { type Ip, virtualIpName } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import type { Cache } from "../../lib/kube/informer.ts";
-import type { Outcome } from "../../lib/kube/reconcile-loop.ts";
-import { DONE } from "../../lib/kube/reconcile-loop.ts";
+import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { FIELD_MANAGER } from "../../lib/model/meta.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { Service } from "../../lib/model/service.ts";
-import { serviceKey } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { WriteThrottle } from "../../lib/rate/write-throttle.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -18,19 +15,20 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { ClusterState, Observation } from "../cluster/cluster-state.ts";
 import type { QueueKey } from "../cluster/queue-key.ts";
 import type { ReminderSender } from "../events/reminder-sender.ts";
-import type { Warning } from "../events/warning.ts";
-import { serviceWarning } from "../events/warning.ts";
-import type { Allocations } from "../ipam/allocation/allocations.ts";
-import { beginCreation, endCreation, isClaimedByOtherService } from "../ipam/allocation/allocations.ts";
-import type { Plan } from "../ipam/assignment/effects.ts";
-import { plannedCreations, vipWrites } from "../ipam/assignment/effects.ts";
+import { serviceWarning, type Warning } from "../events/warning.ts";
+import {
+  type Allocations,
+  beginCreation,
+  endCreation,
+  isClaimedByOtherService,
+} from "../ipam/allocation/allocations.ts";
+import { type Plan, plannedCreations, vipWrites } from "../ipam/assignment/effects.ts";
 import { isStatusRepair, planService } from "../ipam/assignment/plan.ts";
 import { PoolSettling } from "../ipam/pools/pool-settling.ts";
 import { otherWriterMessage } from "../ipam/rules/other-writers.ts";
 import { beginPendingWrites, endPendingWrites } from "../ipam/rules/quota-usage.ts";
 import * as metrics from "../metrics.ts";
-import type { ExecutorDeps } from "./executor.ts";
-import { executePlan } from "./executor.ts";
+import { type ExecutorDeps, executePlan } from "./executor.ts";
 import { PendingQueue } from "./pending-queue.ts";
 import { VipLocks } from "./vip-locks.ts";
 

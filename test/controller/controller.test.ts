@@ -9,8 +9,7 @@ import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { assigned, noCache, poolOf, serviceOf, vipOf } from "../objects.ts";
-import type { Responder } from "./recording-client.ts";
-import { notFound, respondingWith } from "./recording-client.ts";
+import { notFound, type Responder, respondingWith } from "./recording-client.ts";
 
 describe("controller", () => {
   function build(services: readonly Service[], vips: readonly VirtualIP[], respond: Responder = () => ({})) {

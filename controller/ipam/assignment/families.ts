@@ -1,4 +1,7 @@
-/** Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. */
+/**
+ * Decides which address a Service keeps or gets in each of its IP families. It only reads the allocation state. A
+ * dual-stack Service's addresses change together, unless `berth.dev/renumber` names one family.
+ */
 import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";

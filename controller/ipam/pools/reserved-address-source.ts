@@ -11,8 +11,7 @@ import type { Service, ServiceCidr } from "../../../lib/model/service.ts";
 import { parsePoolsWithUnansweredProbe, type RawNodeNetworks } from "../../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { LeaseTracker } from "../../leases/tracker.ts";
-import type { ClusterRanges } from "./cluster-ranges.ts";
-import { clusterRanges, reservedClusterIps } from "./cluster-ranges.ts";
+import { type ClusterRanges, clusterRanges, reservedClusterIps } from "./cluster-ranges.ts";
 import {
   allReservedAddresses,
   awaitedNodes,

@@ -1,8 +1,7 @@
 /** Decides which pool an existing VirtualIP belongs to, and so which L2 and BGP rules it gets. */
 import { withoutAggregates } from "../../../lib/model/bgp/rules.ts";
 import { type InheritedSettings, inheritedSettings } from "../../../lib/model/ip-pool.ts";
-import type { Service } from "../../../lib/model/service.ts";
-import { serviceKey } from "../../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";

@@ -7,8 +7,7 @@
 
 import type { Family, Ip } from "../../../lib/address/ip.ts";
 import type { Quarantine, VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { Backoff } from "../../../lib/rate/backoff.ts";
-import { backoffMs } from "../../../lib/rate/backoff.ts";
+import { type Backoff, backoffMs } from "../../../lib/rate/backoff.ts";
 import { type Allocations, hasUnansweredProbe } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { familyOfVipName, ipOfVipName, knownForeignMac, reportedForeignMac } from "../allocation/vips.ts";

@@ -5,8 +5,7 @@
 
 import { checkUsable, type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import { parseAddresses, splitList } from "../../../lib/address/user-input.ts";
-import type { Labels } from "../../../lib/model/meta.ts";
-import { LB_CLASS } from "../../../lib/model/meta.ts";
+import { type Labels, LB_CLASS } from "../../../lib/model/meta.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { RENUMBER_MAX_LENGTH } from "../../../lib/model/virtual-ip.ts";
 import { fail, ok, type Result } from "../../../lib/runtime/result.ts";

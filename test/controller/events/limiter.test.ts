@@ -1,7 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { admitEvent, type EventLimiter, initialEventLimiter } from "../../../controller/events/limiter.ts";
-import type { Warning } from "../../../controller/events/warning.ts";
-import { warningEvent } from "../../../controller/events/warning.ts";
+import { type Warning, warningEvent } from "../../../controller/events/warning.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { poolOf, serviceOf } from "../../objects.ts";
 

@@ -6,8 +6,7 @@ import type { KubeApi } from "../../../lib/kube/api.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { parseRenewal } from "../../../lib/model/speaker-lease.ts";
-import type { Responder } from "../recording-client.ts";
-import { notFound, respondingWith } from "../recording-client.ts";
+import { notFound, type Responder, respondingWith } from "../recording-client.ts";
 
 describe("holder checker", () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms };

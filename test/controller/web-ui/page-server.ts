@@ -1,8 +1,7 @@
 /** Serves the status page as a controller does, with real watches on an in-memory API server. */
 
 import type { AddressInfo } from "node:net";
-import type { WatchEvent } from "../../../controller/watches.ts";
-import { createWatches } from "../../../controller/watches.ts";
+import { createWatches, type WatchEvent } from "../../../controller/watches.ts";
 import { startWebUi } from "../../../controller/web-ui/server.ts";
 import type { WatchHandlers } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";

@@ -1,8 +1,7 @@
 /** A test cluster with BGPPeers, and with speakers that renew their Leases and report about BGP in them. */
 
 import { parseAddressSet } from "../../../../lib/model/bgp/address-set.ts";
-import type { PeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
-import { parsePeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
+import { type PeerWithStatus, parsePeerWithStatus } from "../../../../lib/model/bgp/peer.ts";
 import { BGP_ANNOTATION, type SessionReport, serializeBgpReport } from "../../../../lib/model/bgp/report.ts";
 import type { JsonObject } from "../../../../lib/model/decode.ts";
 import { must } from "../../../objects.ts";
