@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
-import { afterAll, afterEach, beforeAll, expect } from "@jest/globals";
+import { afterAll, afterEach, beforeAll, describe, expect } from "@jest/globals";
 import { buildCli } from "../../scripts/image/cli.ts";
 import { type ServedPage, servePage } from "../controller/web-ui/page-server.ts";
 import { json } from "../lib/kube/fake-server.ts";
@@ -44,136 +44,138 @@ let shown: ServedPage;
 let directory = "";
 const started: ChildProcess[] = [];
 
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-ui-"));
-  await buildCli(join(directory, "kubectl-berth"));
-  shown = await servePage(HEALTHY_CLUSTER);
-  server = createServer(({ url = "" }, response) => {
-    if (url.includes("/clusterrolebindings/") && mayReadBinding)
-      return json(response, 200, { subjects: [{ namespace: "network" }] });
-    if (!url.includes("/namespaces/network/")) return json(response, 403, { message: "forbidden" });
-    const items = Object.keys(pods).map((name, at) => ({
-      metadata: { name, creationTimestamp: `2026-01-01T00:00:0${at}Z` },
-      status: { conditions: [{ type: "Ready", status: "True" }] },
-    }));
-    return json(response, 200, { items });
+describe("kubectl berth ui", () => {
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), "berth-ui-"));
+    await buildCli(join(directory, "kubectl-berth"));
+    shown = await servePage(HEALTHY_CLUSTER);
+    server = createServer(({ url = "" }, response) => {
+      if (url.includes("/clusterrolebindings/") && mayReadBinding)
+        return json(response, 200, { subjects: [{ namespace: "network" }] });
+      if (!url.includes("/namespaces/network/")) return json(response, 403, { message: "forbidden" });
+      const items = Object.keys(pods).map((name, at) => ({
+        metadata: { name, creationTimestamp: `2026-01-01T00:00:0${at}Z` },
+        status: { conditions: [{ type: "Ready", status: "True" }] },
+      }));
+      return json(response, 200, { items });
+    });
+    server.on("upgrade", (request: IncomingMessage, stream: Duplex, head: Buffer) => {
+      const pod = /\/pods\/([^/]+)\/portforward\?ports=7474$/.exec(request.url ?? "")?.[1] ?? "";
+      const backend = pods[pod] ?? "forbidden";
+      if (backend === "forbidden") stream.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
+      else sockets.handleUpgrade(request, stream, head, (socket) => forward(pod, backend, socket));
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    writeConfig("kubeconfig", (server.address() as AddressInfo).port);
   });
-  server.on("upgrade", (request: IncomingMessage, stream: Duplex, head: Buffer) => {
-    const pod = /\/pods\/([^/]+)\/portforward\?ports=7474$/.exec(request.url ?? "")?.[1] ?? "";
-    const backend = pods[pod] ?? "forbidden";
-    if (backend === "forbidden") stream.end("HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
-    else sockets.handleUpgrade(request, stream, head, (socket) => forward(pod, backend, socket));
+  afterEach(() => {
+    mayReadBinding = true;
+    for (const child of started.splice(0)) child.kill();
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  writeConfig("kubeconfig", (server.address() as AddressInfo).port);
-});
-afterEach(() => {
-  mayReadBinding = true;
-  for (const child of started.splice(0)) child.kill();
-});
-afterAll(async () => {
-  shown.close();
-  for (const { socket } of opened) socket.close();
-  server.closeAllConnections();
-  await new Promise((resolve) => server.close(resolve));
-  rmSync(directory, { recursive: true });
-});
+  afterAll(async () => {
+    shown.close();
+    for (const { socket } of opened) socket.close();
+    server.closeAllConnections();
+    await new Promise((resolve) => server.close(resolve));
+    rmSync(directory, { recursive: true });
+  });
 
-/**
- * Channel 0 carries data and channel 1 errors. The first message on each names the port (k8s.io/kubelet,
- * cri/streaming/portforward).
- */
-function forward(pod: string, backend: number | "no-listener", socket: Socket): void {
-  opened.push({ pod, socket });
-  for (const channel of [0, 1]) socket.send(Buffer.from([channel, 7474 & 255, 7474 >> 8]));
-  if (backend === "no-listener") {
-    socket.send(
-      Buffer.concat([Buffer.from([1]), Buffer.from("dial tcp4 127.0.0.1:7474: connect: connection refused")]),
-    );
-    socket.close();
-    return;
+  /**
+   * Channel 0 carries data and channel 1 errors. The first message on each names the port (k8s.io/kubelet,
+   * cri/streaming/portforward).
+   */
+  function forward(pod: string, backend: number | "no-listener", socket: Socket): void {
+    opened.push({ pod, socket });
+    for (const channel of [0, 1]) socket.send(Buffer.from([channel, 7474 & 255, 7474 >> 8]));
+    if (backend === "no-listener") {
+      socket.send(
+        Buffer.concat([Buffer.from([1]), Buffer.from("dial tcp4 127.0.0.1:7474: connect: connection refused")]),
+      );
+      socket.close();
+      return;
+    }
+    const stream = connect(backend, "127.0.0.1");
+    stream.on("data", (data: Buffer) => socket.send(Buffer.concat([Buffer.from([0]), data])));
+    stream.on("close", () => socket.close());
+    socket.on("message", (data) => void stream.write(data.subarray(1)));
+    socket.on("close", () => stream.destroy());
   }
-  const stream = connect(backend, "127.0.0.1");
-  stream.on("data", (data: Buffer) => socket.send(Buffer.concat([Buffer.from([0]), data])));
-  stream.on("close", () => socket.close());
-  socket.on("message", (data) => void stream.write(data.subarray(1)));
-  socket.on("close", () => stream.destroy());
-}
 
-function writeConfig(name: string, port: number): void {
-  const cluster = { name: "fake", cluster: { server: `http://127.0.0.1:${port}`, "insecure-skip-tls-verify": true } };
-  const context = { name: "fake", context: { cluster: "fake", user: "user" } };
-  const config = { clusters: [cluster], contexts: [context], users: [{ name: "user", user: {} }] };
-  writeFileSync(join(directory, name), JSON.stringify({ ...config, "current-context": "fake" }));
-}
+  function writeConfig(name: string, port: number): void {
+    const cluster = { name: "fake", cluster: { server: `http://127.0.0.1:${port}`, "insecure-skip-tls-verify": true } };
+    const context = { name: "fake", context: { cluster: "fake", user: "user" } };
+    const config = { clusters: [cluster], contexts: [context], users: [{ name: "user", user: {} }] };
+    writeFileSync(join(directory, name), JSON.stringify({ ...config, "current-context": "fake" }));
+  }
 
-function run(port: string, config = "kubeconfig", ...flags: readonly string[]): ChildProcess {
-  const args = [join(directory, "kubectl-berth"), "ui", "--port", port, ...flags];
-  const child = spawn(process.execPath, args, { env: { KUBECONFIG: join(directory, config) } });
-  started.push(child);
-  return child;
-}
+  function run(port: string, config = "kubeconfig", ...flags: readonly string[]): ChildProcess {
+    const args = [join(directory, "kubectl-berth"), "ui", "--port", port, ...flags];
+    const child = spawn(process.execPath, args, { env: { KUBECONFIG: join(directory, config) } });
+    started.push(child);
+    return child;
+  }
 
-longTest("prints the page's URL and keeps working when another controller takes over", async () => {
-  const page = Number(new URL(shown.url).port);
-  pods = { old: "no-listener", first: page };
-  const child = run("0");
-  const line = await new Promise<string>((resolve) => child.stdout?.once("data", (data) => resolve(String(data))));
-  const [url = ""] = /^http:\/\/localhost:\d+\//.exec(line) ?? [];
-  expect(line).toBe(`${url} serves the Berth status page. Press Ctrl+C to stop\n`);
-  const pools = async () => ((await (await fetch(`${url}state`)).json()) as { readonly pools: unknown }).pools;
-  expect(await pools()).toMatchObject([{ name: "lan" }]);
-  pods = { second: page };
-  for (const { socket } of opened) socket.close();
-  // The first request may still use the previous connection.
-  expect(await pools().catch(pools)).toMatchObject([{ name: "lan" }]);
-  expect(new Set(opened.map(({ pod }) => pod))).toEqual(new Set(["first", "second"]));
-  const ended = new Promise((resolve) => child.once("exit", (_, signal) => resolve(signal)));
-  child.kill("SIGINT");
-  expect(await ended).toBe("SIGINT");
+  longTest("prints the page's URL and keeps working when another controller takes over", async () => {
+    const page = Number(new URL(shown.url).port);
+    pods = { old: "no-listener", first: page };
+    const child = run("0");
+    const line = await new Promise<string>((resolve) => child.stdout?.once("data", (data) => resolve(String(data))));
+    const [url = ""] = /^http:\/\/localhost:\d+\//.exec(line) ?? [];
+    expect(line).toBe(`${url} serves the Berth status page. Press Ctrl+C to stop\n`);
+    const pools = async () => ((await (await fetch(`${url}state`)).json()) as { readonly pools: unknown }).pools;
+    expect(await pools()).toMatchObject([{ name: "lan" }]);
+    pods = { second: page };
+    for (const { socket } of opened) socket.close();
+    // The first request may still use the previous connection.
+    expect(await pools().catch(pools)).toMatchObject([{ name: "lan" }]);
+    expect(new Set(opened.map(({ pod }) => pod))).toEqual(new Set(["first", "second"]));
+    const ended = new Promise((resolve) => child.once("exit", (_, signal) => resolve(signal)));
+    child.kill("SIGINT");
+    expect(await ended).toBe("SIGINT");
+  });
+
+  longTest.each([
+    [
+      "fails when the page is disabled",
+      { a: "no-listener" },
+      "0",
+      1,
+      "kubectl -n network set env deployment/berth-controller BERTH_UI=true",
+    ],
+    [
+      "fails when no controller is ready",
+      {},
+      "0",
+      1,
+      "no controller pod is ready. Check the pods: kubectl -n network get pods",
+    ],
+    ["fails without permission to forward ports", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
+    ["fails when the local port is in use", {}, "taken", 1, "Use --port to choose another port"],
+    ["rejects an invalid port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
+  ] as const)("%s", async (_, backend, port, code, message) => {
+    pods = backend;
+    const child = run(port === "taken" ? String((server.address() as AddressInfo).port) : port);
+    await expectExit(child, code, message);
+  });
+
+  longTest("needs -n if the account cannot look up Berth's namespace", async () => {
+    mayReadBinding = false;
+    pods = { a: "no-listener" };
+    await expectExit(run("0"), 1, "If Berth runs in another namespace, name it with -n");
+    await expectExit(run("0", "kubeconfig", "-n", "network"), 1, "kubectl -n network set env");
+  });
+
+  longTest("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
+    const gone = createServer();
+    await new Promise<void>((resolve) => gone.listen(0, "127.0.0.1", resolve));
+    writeConfig("gone", (gone.address() as AddressInfo).port);
+    await new Promise((resolve) => gone.close(resolve));
+    await expectExit(run("0", "gone"), 1, "ECONNREFUSED");
+  });
+
+  async function expectExit(child: ChildProcess, code: number, message: string): Promise<void> {
+    const ended = new Promise((resolve) => child.once("close", resolve));
+    const [out, error] = await Promise.all([child.stdout, child.stderr].map((stream) => (stream ? text(stream) : "")));
+    expect({ code: await ended, out, error }).toEqual({ code, out: "", error: expect.stringContaining(message) });
+  }
 });
-
-longTest.each([
-  [
-    "fails when the page is disabled",
-    { a: "no-listener" },
-    "0",
-    1,
-    "kubectl -n network set env deployment/berth-controller BERTH_UI=true",
-  ],
-  [
-    "fails when no controller is ready",
-    {},
-    "0",
-    1,
-    "no controller pod is ready. Check the pods: kubectl -n network get pods",
-  ],
-  ["fails without permission to forward ports", { a: "forbidden" }, "0", 1, "get and create pods/portforward"],
-  ["fails when the local port is in use", {}, "taken", 1, "Use --port to choose another port"],
-  ["rejects an invalid port", {}, "http", 2, "It must be a whole number from 0 to 65535"],
-] as const)("%s", async (_, backend, port, code, message) => {
-  pods = backend;
-  const child = run(port === "taken" ? String((server.address() as AddressInfo).port) : port);
-  await expectExit(child, code, message);
-});
-
-longTest("needs -n if the account cannot look up Berth's namespace", async () => {
-  mayReadBinding = false;
-  pods = { a: "no-listener" };
-  await expectExit(run("0"), 1, "If Berth runs in another namespace, name it with -n");
-  await expectExit(run("0", "kubeconfig", "-n", "network"), 1, "kubectl -n network set env");
-});
-
-longTest("reports an unresponsive API server instead of assuming that the page is disabled", async () => {
-  const gone = createServer();
-  await new Promise<void>((resolve) => gone.listen(0, "127.0.0.1", resolve));
-  writeConfig("gone", (gone.address() as AddressInfo).port);
-  await new Promise((resolve) => gone.close(resolve));
-  await expectExit(run("0", "gone"), 1, "ECONNREFUSED");
-});
-
-async function expectExit(child: ChildProcess, code: number, message: string): Promise<void> {
-  const ended = new Promise((resolve) => child.once("close", resolve));
-  const [out, error] = await Promise.all([child.stdout, child.stderr].map((stream) => (stream ? text(stream) : "")));
-  expect({ code: await ended, out, error }).toEqual({ code, out: "", error: expect.stringContaining(message) });
-}
