@@ -4,7 +4,7 @@
  * unchanged. It then prints the client outage caused by each fault (over OUTAGES seeds) and the failover time between
  * stalling speakers (over STALLS seeds).
  */
-import { FAULTS } from "./random/faults.ts";
+import { FAULTS } from "./faults.ts";
 import { formatOutageRow, measureOutages, OUTAGE_TABLE_HEADER, percentiles } from "./random/outages.ts";
 import { describeRun, randomRun } from "./random/random-run.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs } from "./random/stalls.ts";

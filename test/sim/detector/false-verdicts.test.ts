@@ -39,7 +39,7 @@ function verdictsIn(
   addresses: number,
 ): { readonly all: number; readonly gone: number } {
   const watched = targetPlan("a", { vips: TARGETS.slice(0, addresses), watched: true });
-  const { segment } = createSegment({ seed: 7, targets: [watched, targetPlan("b"), GATEWAY] });
+  const { segment } = createSegment({ targets: [watched, targetPlan("b"), GATEWAY] });
   segment.run(10_000);
   segment.loss = lossEachWay;
   const kinds: VerdictKind[] = [];

@@ -22,7 +22,7 @@ function countsPerSecond(segment: Detectors, filter: Partial<CountedProbe>): rea
  */
 function running(names: readonly string[], first: string): readonly string[] {
   const isWatcher = (name: string): boolean => {
-    const others = names.filter((one) => one !== name);
+    const others = names.filter((other) => other !== name);
     return nodesWatchedBy(name, others).has(first);
   };
   return names.filter((name, index) => index < RUNNING_MAX || isWatcher(name));

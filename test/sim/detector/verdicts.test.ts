@@ -1,15 +1,7 @@
 /** Which signs of trouble make the failure detectors of a whole cluster move an address, and which do not. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
-import {
-  ADDRESS,
-  allViolations,
-  FOR_LONG_MS,
-  heldBy,
-  measureProbeRate,
-  settledCluster,
-  vipOf,
-} from "../scenarios/fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, heldBy, measureProbeRate, settledCluster, vipOf } from "../fixtures.ts";
 
 describe("nothing moves", () => {
   test("when an overloaded holder replies more and more slowly", () => {

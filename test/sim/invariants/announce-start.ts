@@ -67,23 +67,23 @@ export function checkAnnounceStarts(
 ): readonly string[] {
   // Starting to announce always sends a new table to the worker.
   if (!effects.some((effect) => effect.type === "worker" && effect.message.type === "table")) return [];
-  return [...after.addresses].flatMap(([name, one]) => {
+  return [...after.addresses].flatMap(([name, current]) => {
     const previous = before.addresses.get(name);
-    if (one.announcing === undefined || previous === undefined || previous.announcing !== undefined) return [];
-    const why = checkAnnounceStart(previous, one, after.node, received, now);
-    return why === undefined ? [] : [`overlap: ${after.node} starts to announce ${one.address} ${why}`];
+    if (current.announcing === undefined || previous === undefined || previous.announcing !== undefined) return [];
+    const violation = checkAnnounceStart(previous, current, after.node, received, now);
+    return violation === undefined ? [] : [`overlap: ${after.node} starts to announce ${current.address} ${violation}`];
   });
 }
 
 function checkAnnounceStart(
   previous: AddressState,
-  one: AddressState,
+  current: AddressState,
   own: string,
   received: ReceivedFrames,
   now: number,
 ): string | undefined {
-  const { address, record, unrecorded: taken, recordSeenMs } = one;
-  if (taken === undefined) {
+  const { address, record, unrecorded, recordSeenMs } = current;
+  if (unrecorded === undefined) {
     // A node that the record names need not probe, unless it withdrew after a conflict and resumes without the API
     // server.
     const { task } = previous;
@@ -98,7 +98,7 @@ function checkAnnounceStart(
   if (isTrusted && announcer.node !== own && announcer.node !== holder)
     return `${Math.round(now - announcer.atMs)} ms after ${announcer.node} announced it`;
   // A node that is shutting down keeps announcing until it sees the new holder announce.
-  if (taken.from !== "") return undefined;
+  if (unrecorded.from !== "") return undefined;
   const sinceMs = now - received.lastReplyMs(address, holder);
   return sinceMs < ALIVE_MS ? `${Math.round(sinceMs)} ms after its holder ${holder} replied for it` : undefined;
 }

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
-import { injectFault } from "../random/faults.ts";
-import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster, vipOf } from "../scenarios/fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster, vipOf } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { OVERLAP_BOUNDS, type OverlapConditions, overlapBoundFor } from "./overlap-bounds.ts";
 import { RECOVERY_BOUNDS, recoveryBoundFor } from "./recovery-bounds.ts";
@@ -50,8 +50,8 @@ describe("the overlap allowed between two announcing nodes", () => {
       { ...BROKEN, stuckMs: 9_000 },
       1_200 + 50 + 1_500 + 1_100,
     ],
-  ] as const)("%s", (_, occasion, ms) => {
-    expect(overlapBoundFor(occasion).ms).toBe(ms);
+  ] as const)("%s", (_, conditions, ms) => {
+    expect(overlapBoundFor(conditions).ms).toBe(ms);
   });
 });
 
@@ -74,8 +74,8 @@ describe("after faults are cleared an address must be announced", () => {
     ["after Lease expiry if no peer has ever had a reply from the holder", gone, 12_300],
     ["one second later by the second candidate", { ...gone, earlierCandidates: 1 }, 13_300],
     ["once all nodes have noticed an etcd restore", { ...gone, isHolderRunning: true, wasRestored: true }, 13_000],
-  ] as const)("%s", (_, healing, ms) => {
-    expect(recoveryBoundFor(healing).ms).toBe(ms);
+  ] as const)("%s", (_, conditions, ms) => {
+    expect(recoveryBoundFor(conditions).ms).toBe(ms);
   });
 });
 
@@ -89,10 +89,10 @@ function forceAnnouncing(cluster: Cluster, node: string, forMs: number): void {
   const [process] = cluster.processes.get(node) ?? [];
   if (process === undefined) throw new Error(`no speaker runs on ${node}`);
   const { worker } = process;
-  const answers = worker.isAnnouncing.bind(worker);
+  const isAnnouncing = worker.isAnnouncing.bind(worker);
   const untilMs = cluster.timeline.now + forMs;
   worker.isAnnouncing = (address) =>
-    (address === ADDRESS && worker.isRunning && cluster.timeline.now < untilMs) || answers(address);
+    (address === ADDRESS && worker.isRunning && cluster.timeline.now < untilMs) || isAnnouncing(address);
   // Empty events, so that the invariants are checked at these times.
   for (const atMs of [0.1, forMs - 1, forMs]) cluster.timeline.after(atMs, () => {});
 }
@@ -108,8 +108,7 @@ function injectBriefFault(cluster: Cluster, inject: () => void, clear: () => voi
 
 /** Rewrites the holder record as if another node had handed the address to the holder. */
 function handOver({ cluster, holder, others: [from = ""] }: Scenario): void {
-  const vip = cluster.api.vips.get(ADDRESS);
-  if (vip?.holder === undefined) throw new Error("the address has no holder");
+  const vip = vipOf(cluster);
   const { epoch } = vip.holder;
   cluster.api.compareAndSet(
     vip.meta.name,

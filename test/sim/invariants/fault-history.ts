@@ -94,11 +94,12 @@ export class FaultHistory {
 
   #observeNetwork(network: SimNetwork, now: number): void {
     const isSplit = network.unplugged.size + network.sides.size > 0 || network.isOneWay;
-    const isOdd = network.off.size + network.replyDelaysMs.size + network.unanswered.size > 0;
+    const hasUnresponsiveHost = network.off.size + network.replyDelaysMs.size + network.unanswered.size > 0;
     if (network.loss > 0) this.lossyMs = now;
-    const isLate = network.duplicates + network.delayMsMax > 0;
-    if (isLate) this.frameMs = Math.max(this.frameMs, network.delayMsMax);
-    if (isSplit || isOdd || isLate || network.loss > 0 || !network.hasGateway) this.#recordFault(now);
+    const isDisordered = network.duplicates + network.delayMsMax > 0;
+    if (isDisordered) this.frameMs = Math.max(this.frameMs, network.delayMsMax);
+    if (isSplit || hasUnresponsiveHost || isDisordered || network.loss > 0 || !network.hasGateway)
+      this.#recordFault(now);
   }
 
   #observeApi(now: number): void {

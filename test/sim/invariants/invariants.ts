@@ -39,11 +39,11 @@ export class Invariants {
   readonly #gapStarts = new Map<string, number>();
   readonly #gaps = new Map<string, number>();
   #checkedMs = Number.NEGATIVE_INFINITY;
-  #turn = 0;
+  #cacheChecks = 0;
   #lossyAtMs = Number.NEGATIVE_INFINITY;
   #oneWayAtMs = Number.NEGATIVE_INFINITY;
-  /** When each wrong cache entry became wrong, by host and address. */
-  readonly #wrongSince = new Map<string, number>();
+  /** When each stale cache entry became stale, by host and address. */
+  readonly #staleSince = new Map<string, number>();
   /** What the last check saw of each address. Bounded by the number of addresses. */
   readonly #lastChecked = new Map<string, { readonly vip: VirtualIP; readonly worker: SimWorker | undefined }>();
   readonly #api: SimApi;
@@ -189,7 +189,7 @@ export class Invariants {
    * On a one-way path both nodes may announce, and a node cannot correct announcements that it does not receive
    * (docs/limits.md).
    */
-  #isExcused(): boolean {
+  #wasRecentlyOneWay(): boolean {
     return this.#now() - this.#oneWayAtMs < ONE_WAY_MS;
   }
 
@@ -202,29 +202,29 @@ export class Invariants {
     if (this.#networks.some((network) => network.loss > 0)) this.#lossyAtMs = this.#now();
     if (this.#networks.some((network) => network.isOneWay) || this.#isSplitWithoutApi()) this.#oneWayAtMs = this.#now();
     const stride = this.#stride();
-    this.#turn += 1;
+    this.#cacheChecks += 1;
     let index = 0;
     for (const vip of this.#api.vips.values()) {
       index += 1;
-      if ((index + this.#turn) % stride !== 0) continue;
+      if ((index + this.#cacheChecks) % stride !== 0) continue;
       const node = host.nodeOf(vip.address);
       const nodes = node === undefined ? NO_NODES : this.announcingNodes(vip.address);
       const [holder = ""] = nodes;
-      const isRight = nodes.length !== 1 || node === holder;
-      if (isRight && this.#wrongSince.size === 0) continue;
+      const isCurrent = nodes.length !== 1 || node === holder;
+      if (isCurrent && this.#staleSince.size === 0) continue;
       const key = `${host.name} ${vip.address}`;
-      if (isRight || !this.#networkFor(vip.address).forwards(holder, host.name) || this.#isExcused()) {
-        this.#wrongSince.delete(key);
+      if (isCurrent || !this.#networkFor(vip.address).forwards(holder, host.name) || this.#wasRecentlyOneWay()) {
+        this.#staleSince.delete(key);
         continue;
       }
-      const since = this.#wrongSince.get(key) ?? this.#now();
-      this.#wrongSince.set(key, since);
+      const since = this.#staleSince.get(key) ?? this.#now();
+      this.#staleSince.set(key, since);
       const lastedMs = this.#now() - since;
       if (lastedMs <= this.#limits.cacheMs + this.#lossyMs()) continue;
       this.reportViolation(
         `stale cache: ${host.name} sends to ${node} for ${vip.address} instead of ${holder} for ${Math.round(lastedMs)} ms`,
       );
-      this.#wrongSince.set(key, Number.POSITIVE_INFINITY);
+      this.#staleSince.set(key, Number.POSITIVE_INFINITY);
     }
   }
 

@@ -109,7 +109,7 @@ export class LivenessChecker {
     const observers = [...simulation.processes]
       .filter(([node]) => node !== holder.node && this.#wasHealthy(node))
       .flatMap(([, processes]) => processes.filter(isSettled))
-      .filter(({ worker }) => addresses.some((one) => worker.received.lastReplyMs(one, holder.node) > 0));
+      .filter(({ worker }) => addresses.some((vip) => worker.received.lastReplyMs(vip, holder.node) > 0));
     const wasAnnounced = observers.some((process) => {
       const { node = "", atMs = 0 } = process.worker.received.announcerOf(address) ?? {};
       return !["", process.node, holder.node].includes(node) && process.msSince(atMs) < TRUST_ANNOUNCEMENT_MS;

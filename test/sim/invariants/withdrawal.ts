@@ -50,11 +50,11 @@ function recordFromInput(input: SpeakerInput, { addresses }: SpeakerState): Virt
 
 function announcesDespite({ meta, holder }: VirtualIP, state: AddressState | undefined): boolean {
   if (holder === undefined || state?.announcing === undefined) return false;
-  const { record, handOver: handing, unrecorded: taken } = state;
+  const { record, handOver, unrecorded } = state;
   // The speaker already knows a later record, or a recreated VirtualIP.
   if (state.uid !== meta.uid || (record?.epoch ?? 0) > holder.epoch) return false;
   // The previous holder announces until it sees the new holder announce, for at most a second.
-  if (handing?.epoch === holder.epoch && handing.to === holder.node) return false;
+  if (handOver?.epoch === holder.epoch && handOver.to === holder.node) return false;
   // The speaker may have taken over from exactly this record, because its holder failed or is shutting down.
-  return taken?.epoch !== holder.epoch;
+  return unrecorded?.epoch !== holder.epoch;
 }

@@ -3,17 +3,9 @@
  * scenario that passes without the bug.
  */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, type Scenario, settledCluster, vipOf } from "../fixtures.ts";
 import { randomRun } from "../random/random-run.ts";
-import {
-  ADDRESS,
-  allViolations,
-  FOR_LONG_MS,
-  firstSeeds,
-  type Scenario,
-  settledCluster,
-  vipOf,
-} from "../scenarios/fixtures.ts";
 import type { ClusterOptions } from "../world/cluster.ts";
 import { macOf, nodeObject } from "../world/objects.ts";
 import { IGNORES_BROKEN_PATHS, type Mutation, NO_MUTATION } from "./mutation.ts";

@@ -3,13 +3,14 @@
  * about a holder that it has never reached.
  */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
-import { ADDRESS, allViolations, EDGE, FOR_LONG_MS, firstSeeds, preferEdgeNodes } from "../scenarios/fixtures.ts";
+import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, EDGE, FOR_LONG_MS, firstSeeds, preferEdgeNodes } from "../fixtures.ts";
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 /** A cluster that is partitioned from the start into the given sides. */
-function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
+function sites(sides: Readonly<Record<string, number>>, seed = 1): Cluster {
   const cluster = new Cluster({ seed, nodes: Object.keys(sides).length, addresses: 1, gateway: false });
   for (const [node, side] of Object.entries(sides)) cluster.network.sides.set(node, side);
   cluster.run(20_000);
@@ -17,7 +18,7 @@ function sites(sides: Readonly<Record<string, number>>, seed: number): Cluster {
 }
 
 /** The cluster from the first seed that makes this node the holder. */
-function heldBy(node: string, sides: Readonly<Record<string, number>>): Cluster {
+function sitesWithHolder(node: string, sides: Readonly<Record<string, number>>): Cluster {
   for (let seed = 1; seed < 40; seed++) {
     const cluster = sites(sides, seed);
     if (cluster.holder(ADDRESS) === node) return cluster;
@@ -25,50 +26,44 @@ function heldBy(node: string, sides: Readonly<Record<string, number>>): Cluster 
   throw new Error(`no seed gives the address to ${node}`);
 }
 
-function holderOf(sides: Readonly<Record<string, number>>): { readonly cluster: Cluster; readonly holder: string } {
-  const cluster = sites(sides, 5);
-  return { cluster, holder: cluster.holder(ADDRESS) ?? "" };
+/** Four nodes at two sites: the holder with one peer, and the two others. */
+function twoSites(): { readonly cluster: Cluster; readonly holder: string; readonly peer: string } {
+  const all = ["n1", "n2", "n3", "n4"];
+  const [holder = "", , , peer = ""] = rendezvousOrder(ADDRESS, all);
+  const sides = Object.fromEntries(all.map((node) => [node, node === holder || node === peer ? 0 : 1]));
+  return { cluster: sitesWithHolder(holder, sides), holder, peer };
 }
 
 describe("nodes that have never reached each other", () => {
   test("nodes that reach each other publish the same segment name in their Leases", () => {
-    const cluster = sites({ n1: 0, n2: 0, n3: 1, n4: 1 }, 5);
+    const cluster = sites({ n1: 0, n2: 0, n3: 1, n4: 1 });
     const names = [...cluster.api.leases.values()].map((lease) => `${lease.node} ${lease.nodeInfo.segments["eth0"]}`);
     expect(names.sort()).toEqual(["n1 n1", "n2 n1", "n3 n3", "n4 n3"]);
   });
 
   test("a holder without API access is left to the node at its site, which still gets its replies", () => {
-    const all = ["n1", "n2", "n3", "n4"];
-    const { holder } = holderOf({ n1: 0, n2: 0, n3: 0, n4: 0 });
-    const beside = all.find((node) => node !== holder) ?? "";
-    // The two other nodes are at another site.
-    const sides = Object.fromEntries(all.map((node) => [node, node === holder || node === beside ? 0 : 1]));
-    const cluster = heldBy(holder, sides);
+    const { cluster, holder, peer } = twoSites();
     cluster.setApiReachable(holder, false);
     cluster.run(35_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     // Once its Node is NotReady, the peer at its site takes over, and the holder sees the announcement.
     cluster.run(25_000);
-    expect(cluster.holder(ADDRESS)).toBe(beside);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([beside]);
+    expect(cluster.holder(ADDRESS)).toBe(peer);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([peer]);
   });
 
   test("the other site takes over on Lease expiry if no node is left at the holder's site", () => {
-    const all = ["n1", "n2", "n3", "n4"];
-    const { holder } = holderOf({ n1: 0, n2: 0, n3: 0, n4: 0 });
-    const beside = all.find((node) => node !== holder) ?? "";
-    const sides = Object.fromEntries(all.map((node) => [node, node === holder || node === beside ? 0 : 1]));
-    const cluster = heldBy(holder, sides);
-    cluster.kill(beside);
+    const { cluster, holder, peer } = twoSites();
+    cluster.kill(peer);
     cluster.kill(holder);
     cluster.run(25_000);
-    expect([holder, beside]).not.toContain(cluster.holder(ADDRESS));
+    expect([holder, peer]).not.toContain(cluster.holder(ADDRESS));
     expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
     expect(cluster.moves.at(-1)?.reason).toBe("holder-lease-expired");
   });
 
   test("in a private VLAN, candidates take over in order on Lease expiry", () => {
-    const cluster = sites({ n1: 1, n2: 2, n3: 3 }, 5);
+    const cluster = sites({ n1: 1, n2: 2, n3: 3 });
     const holder = cluster.holder(ADDRESS) ?? "";
     cluster.kill(holder);
     cluster.run(25_000);
@@ -79,7 +74,7 @@ describe("nodes that have never reached each other", () => {
 });
 
 test("in a private VLAN, a dead holder is replaced only when its Lease expires", () => {
-  const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1 });
+  const cluster = new Cluster({ nodes: 3, addresses: 1 });
   cluster.network.isolated = true;
   cluster.run(5_000);
   const holder = cluster.holder(ADDRESS) ?? "";
@@ -103,7 +98,7 @@ describe("in a private VLAN with a router", () => {
   }
 
   test("nothing moves during or after an API outage, in which no Lease can be renewed", () => {
-    const cluster = privateVlan({ seed: 7, nodes: 3, addresses: 6 });
+    const cluster = privateVlan({ nodes: 3, addresses: 6 });
     injectFault(cluster, "api-down", "n1", 60_000);
     cluster.run(90_000);
     expect(cluster.moves).toEqual([]);

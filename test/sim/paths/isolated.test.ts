@@ -4,16 +4,17 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
   allViolations,
   EDGE,
   FOR_LONG_MS,
+  firstSeeds,
   preferEdgeNodes,
   runUntil,
   settledCluster,
-} from "../scenarios/fixtures.ts";
+} from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
 
@@ -60,7 +61,7 @@ describe.each(FAULTS)("a standby node is isolated (%s)", (fault) => {
   });
 
   test("the first addresses go to connected nodes, although no speaker has probed before", () => {
-    const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 0 });
+    const cluster = new Cluster({ nodes: 3, addresses: 0 });
     cluster.run(12_000);
     injectFault(cluster, fault, "n1", FOR_LONG_MS);
     cluster.run(3_000);
@@ -171,7 +172,7 @@ describe("isolation changes nothing when no better node exists", () => {
   });
 
   test("the first address is announced in a private VLAN without a router", () => {
-    const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 0, gateway: false });
+    const cluster = new Cluster({ nodes: 3, addresses: 0, gateway: false });
     cluster.network.isolated = true;
     cluster.run(12_000);
     cluster.api.putVip(virtualIP(serviceAddress(0), 0));
@@ -184,23 +185,28 @@ describe("isolation changes nothing when no better node exists", () => {
   });
 
   test("a single node without a router announces its first address at once", () => {
-    const cluster = new Cluster({ seed: 7, nodes: 1, addresses: 0, gateway: false });
+    const cluster = new Cluster({ nodes: 1, addresses: 0, gateway: false });
     cluster.run(12_000);
     cluster.api.putVip(virtualIP(serviceAddress(0), 0));
     cluster.run(600);
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  test.each([1, 2, 3])("many first addresses created at once each go to their first candidate (seed %i)", (seed) => {
-    const cluster = new Cluster({ seed, nodes: 8, addresses: 0, drift: 0.01 });
-    cluster.run(12_000);
-    const all = Array.from({ length: 12 }, (_, index) => serviceAddress(index));
-    for (const address of all) cluster.api.putVip(virtualIP(address, 0));
-    cluster.run(3_000);
-    const nodes = [...cluster.processes.keys()];
-    expect(all.map((address) => cluster.holder(address))).toEqual(all.map((one) => rendezvousOrder(one, nodes)[0]));
-    expect(cluster.moves).toHaveLength(all.length);
-  });
+  test.each(firstSeeds(3))(
+    "many first addresses created at once each go to their first candidate (seed %i)",
+    (seed) => {
+      const cluster = new Cluster({ seed, nodes: 8, addresses: 0, drift: 0.01 });
+      cluster.run(12_000);
+      const all = Array.from({ length: 12 }, (_, index) => serviceAddress(index));
+      for (const address of all) cluster.api.putVip(virtualIP(address, 0));
+      cluster.run(3_000);
+      const nodes = [...cluster.processes.keys()];
+      expect(all.map((address) => cluster.holder(address))).toEqual(
+        all.map((address) => rendezvousOrder(address, nodes)[0]),
+      );
+      expect(cluster.moves).toHaveLength(all.length);
+    },
+  );
 
   test("an isolated node holds the address if the only other node is ineligible", () => {
     const { cluster, holder, others } = settledCluster({ nodes: 2 });
@@ -212,7 +218,7 @@ describe("isolation changes nothing when no better node exists", () => {
     expect(cluster.holder(ADDRESS)).toBe(others[0]);
   });
 
-  test.each([1, 2, 3])(
+  test.each(firstSeeds(3))(
     "the last node takes over on Lease expiry when both others lose power at once (seed %i)",
     (seed) => {
       const { cluster, others } = settledCluster({ seed, gateway: false, addresses: 6 });

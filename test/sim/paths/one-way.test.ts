@@ -8,8 +8,8 @@ import { reportedBrokenPaths } from "../../../speaker/layer2/peers/broken-paths.
 import { isolatedInterfaces } from "../../../speaker/layer2/peers/verdicts.ts";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
-import { injectFault } from "../random/faults.ts";
-import { allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, FOR_LONG_MS, firstSeeds, heldBy, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress } from "../world/objects.ts";
 
@@ -17,7 +17,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** The failover time in a healthy cluster (architecture.md guarantees half a second). */
 const FAILOVER_MS = 500;
-const SEEDS = IS_FULL ? [1, 2, 3] : [1];
+const SEEDS = firstSeeds(IS_FULL ? 3 : 1);
 
 interface BrokenPath {
   readonly cluster: Cluster;
@@ -31,10 +31,6 @@ function brokenPath(seed: number, nodes: number): BrokenPath {
   const [other = "", third = ""] = others;
   cluster.network.blocked.add(`${holder}>${other}`);
   return { cluster, ends: [holder, other], third };
-}
-
-function heldBy(cluster: Cluster, node: string): number {
-  return [0, 1, 2].filter((index) => cluster.holder(serviceAddress(index)) === node).length;
 }
 
 /** The end that took over from the other, and so has addresses to lose. */
@@ -64,7 +60,7 @@ describe("other nodes reach both ends", () => {
     const { cluster, third } = broken;
     cluster.run(20_000);
     const dead = newHolder(broken);
-    expect(heldBy(cluster, dead)).toBeGreaterThan(0);
+    expect(heldBy(cluster, dead)).not.toEqual([]);
     cluster.invariants.resetGaps();
     injectFault(cluster, "power", dead, FOR_LONG_MS);
     cluster.run(20_000);
@@ -134,8 +130,8 @@ describe("a broken path is reported", () => {
       const broken = brokenPath(seed, nodes);
       const { cluster, ends } = broken;
       cluster.run(10_000);
-      const takers = ends.filter((node) => cluster.moves.some((move) => move.node === node));
-      const lost = takers.map((by) => `${ends.find((node) => node !== by)}: ${by} eth0`);
+      const newHolders = ends.filter((node) => cluster.moves.some((move) => move.node === node));
+      const lost = newHolders.map((by) => `${ends.find((node) => node !== by)}: ${by} eth0`);
       expect(lost).not.toEqual([]);
       expect(reportedBrokenPathLines(cluster)).toEqual(lost.sort());
       cluster.network.blocked.clear();
@@ -225,7 +221,7 @@ describe("two nodes and a gateway, with no other candidate", () => {
       cluster.network.deaf.add(dead);
       cluster.network.mute.add(dead);
       cluster.run(32_000);
-      expect(heldBy(cluster, dead)).toBe(0);
+      expect(heldBy(cluster, dead)).toEqual([]);
     },
   );
 });
@@ -242,7 +238,7 @@ test.each(SEEDS.flatMap((seed) => [2, 3].map((nodes) => [seed, nodes] as const))
     cluster.invariants.resetGaps();
     injectFault(cluster, "power", dead, FOR_LONG_MS);
     cluster.run(20_000);
-    expect(heldBy(cluster, dead)).toBe(0);
+    expect(heldBy(cluster, dead)).toEqual([]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(FAILOVER_MS);
     expect(allViolations(cluster)).toEqual([]);
   },

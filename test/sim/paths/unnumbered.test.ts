@@ -1,12 +1,12 @@
 /** A VLAN on which the nodes have no address, not even a link-local one. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
-import { allViolations, FOR_LONG_MS } from "../scenarios/fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, FOR_LONG_MS, heldBy } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 function start(addresses: number, kernelsReply: boolean, idle: readonly string[] = []): Cluster {
-  const cluster = new Cluster({ seed: 3, nodes: 3, addresses, addresses6: 6, unnumbered: true, gateway: false });
+  const cluster = new Cluster({ nodes: 3, addresses, addresses6: 6, unnumbered: true, gateway: false });
   cluster.network.kernelsReply = kernelsReply;
   for (const node of idle) cluster.api.putNode(node, nodeObject({ outOfService: true }));
   cluster.run(10_000);
@@ -18,11 +18,11 @@ function start(addresses: number, kernelsReply: boolean, idle: readonly string[]
 }
 
 function expectFailover(cluster: Cluster, withinMs: number): void {
-  const held = [...cluster.api.vips.keys()].filter((address) => cluster.holder(address) === "n2");
+  const held = heldBy(cluster, "n2");
   expect(held.some((address) => address.includes(":"))).toBe(true);
   injectFault(cluster, "dead-port", "n2", FOR_LONG_MS);
   cluster.run(30_000);
-  expect(cluster.moves.map(({ name }) => name).sort()).toEqual(held.sort());
+  expect(cluster.moves.map(({ name }) => name).sort()).toEqual(held.toSorted());
   expect(cluster.longestOutageMs).toBeLessThan(withinMs);
   expect(allViolations(cluster)).toEqual([]);
 }
@@ -43,10 +43,10 @@ describe.each([true, false])("kernels reply for addresses of other interfaces: %
   test.each([
     ["freeze", 1_000, 12],
     ["lossy", 30_000, 0],
-  ] as const)("%s for %i ms moves nothing", (fault, lastMs, addresses) => {
+  ] as const)("%s for %i ms moves nothing", (fault, durationMs, addresses) => {
     const cluster = start(addresses, kernelsReply);
-    injectFault(cluster, fault, "n2", lastMs);
-    cluster.run(lastMs + 5_000);
+    injectFault(cluster, fault, "n2", durationMs);
+    cluster.run(durationMs + 5_000);
     expect(cluster.moves).toEqual([]);
   });
 

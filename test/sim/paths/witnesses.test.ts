@@ -2,8 +2,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
 import { IS_FULL } from "../../scale.ts";
-import { injectFault } from "../random/faults.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "../scenarios/fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 
 /** Well beyond the expiry of a dead node's Lease. */
@@ -21,7 +21,7 @@ function reasonsOf(cluster: Cluster): readonly string[] {
 }
 
 describe("a node that died long ago", () => {
-  test.each([1, 2, 3])("does not delay the next failover in a cluster of three (seed %i)", (seed) => {
+  test.each(firstSeeds(3))("does not delay the next failover in a cluster of three (seed %i)", (seed) => {
     const { cluster, holder, others } = settledCluster({ seed, addresses: 4 });
     dieLongAgo(cluster, [others[0]]);
     injectFault(cluster, "power", holder, FOR_LONG_MS);
@@ -108,7 +108,7 @@ describe("a node that died long ago", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  test.each([1, 2, 3])("does not delay failover even if three of five nodes are dead (seed %i)", (seed) => {
+  test.each(firstSeeds(3))("does not delay failover even if three of five nodes are dead (seed %i)", (seed) => {
     const { cluster, holder, others } = settledCluster({ seed, nodes: 5, addresses: 2 });
     dieLongAgo(cluster, others.slice(0, 3));
     injectFault(cluster, "power", cluster.holder(ADDRESS) ?? holder, FOR_LONG_MS);
@@ -161,8 +161,8 @@ describe("in a partition with API access and some nodes off, the two sides never
       const sides = new Map(living.map((node, index) => [node, (split >> index) & 1]));
       for (const [node, side] of sides) cluster.network.sides.set(node, side);
       cluster.run(12_000);
-      const takers = new Set(cluster.moves.map(({ node }) => sides.get(node)));
-      expect([split, takers.size <= 1]).toEqual([split, true]);
+      const newHolders = new Set(cluster.moves.map(({ node }) => sides.get(node)));
+      expect([split, newHolders.size <= 1]).toEqual([split, true]);
       expect(cluster.invariants.violations).toEqual([]);
     }
   });

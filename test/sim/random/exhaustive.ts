@@ -3,12 +3,11 @@
  * freeze, partition, API outage and heal, on each node.
  */
 import { IS_FULL } from "../../scale.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, FOR_LONG_MS } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
-import { injectFault } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
-/** Longer than any run, so that only `heal` ends a fault. */
-const FOR_EVER_MS = 10_000_000;
 /**
  * Long enough for failure detection and a take-over, but short enough that the next fault sometimes interrupts them.
  */
@@ -60,13 +59,13 @@ function isRedundant(head: readonly Step[], step: Step): boolean {
  * and whose Leases have expired.
  */
 export function runSequence(steps: readonly Step[], retiredNodes = 0): readonly string[] {
-  const cluster = new Cluster({ seed: 99, nodes: 3 + retiredNodes, addresses: 2, hosts: false });
+  const cluster = new Cluster({ nodes: 3 + retiredNodes, addresses: 2, hosts: false });
   cluster.run(4_500);
   for (const node of cluster.names.slice(3)) cluster.retire(node);
   if (retiredNodes > 0) cluster.run(15_000);
   for (const { fault, node } of steps) {
     if (fault === "heal") cluster.heal();
-    else injectFault(cluster, fault, node, FOR_EVER_MS);
+    else injectFault(cluster, fault, node, FOR_LONG_MS);
     cluster.run(SPACING_MS);
   }
   cluster.heal();
@@ -74,7 +73,5 @@ export function runSequence(steps: readonly Step[], retiredNodes = 0): readonly 
   const description = steps
     .map((earlier) => `${earlier.fault}${earlier.node === "" ? "" : ` ${earlier.node}`}`)
     .join(", ");
-  return [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()].map(
-    (violation) => `${description}: ${violation}`,
-  );
+  return allViolations(cluster).map((violation) => `${description}: ${violation}`);
 }

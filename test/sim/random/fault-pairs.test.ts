@@ -1,7 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
+import { FAULTS, type Fault, injectFault } from "../faults.ts";
+import { ADDRESS, allViolations } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
-import { FAULTS, type Fault, injectFault } from "./faults.ts";
 import { converge } from "./random-run.ts";
 
 /** `make test` runs all pairs, on the holder and on another node. `make check` runs each fault alone on the holder. */
@@ -18,21 +19,21 @@ describe("the invariants hold for every fault and every pair of faults", () => {
   test.each(FAULTS)("%s first", (fault) => {
     const violations: string[] = [];
     for (const second of SECOND_FAULTS) {
-      for (const lastMs of durations(fault, second)) {
-        for (const where of TARGETS) {
-          const cluster = new Cluster({ seed: 99, nodes: 3, addresses: 1, addresses6: 1, drift: 0.02 });
+      for (const durationMs of durations(fault, second)) {
+        for (const target of TARGETS) {
+          const cluster = new Cluster({ nodes: 3, addresses: 1, addresses6: 1, drift: 0.02 });
           cluster.run(5_000);
-          const holder = cluster.holder("10.0.0.100") ?? "";
+          const holder = cluster.holder(ADDRESS) ?? "";
           const other = cluster.names.find((name) => name !== holder) ?? "";
-          injectFault(cluster, fault, where === "holder" ? holder : other, lastMs);
+          injectFault(cluster, fault, target === "holder" ? holder : other, durationMs);
           cluster.run(1_500);
-          if (second !== undefined) injectFault(cluster, second, where === "holder" ? other : holder, lastMs);
-          cluster.run(lastMs + 2_000);
+          if (second !== undefined) injectFault(cluster, second, target === "holder" ? other : holder, durationMs);
+          cluster.run(durationMs + 2_000);
           cluster.heal();
           converge(cluster);
-          const found = [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
+          const found = allViolations(cluster);
           violations.push(
-            ...found.map((violation) => `${fault}, ${second ?? "nothing"}, ${lastMs} ms, ${where}: ${violation}`),
+            ...found.map((violation) => `${fault}, ${second ?? "nothing"}, ${durationMs} ms, ${target}: ${violation}`),
           );
         }
       }

@@ -1,6 +1,6 @@
 /** Measures the client outage caused by each fault of the holder, one fault at a time, over many seeds. */
-import { settledCluster } from "../scenarios/fixtures.ts";
-import { type Fault, injectFault } from "./faults.ts";
+import { type Fault, injectFault } from "../faults.ts";
+import { settledCluster } from "../fixtures.ts";
 
 export interface Percentiles {
   readonly p50: number;

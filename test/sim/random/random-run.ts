@@ -1,5 +1,6 @@
+import { planFaults } from "../faults.ts";
+import { allViolations } from "../fixtures.ts";
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
-import { planFaults } from "./faults.ts";
 
 /**
  * The phases of a run. After the faults end, there must be time for a Lease to expire and for candidates to wait their
@@ -26,6 +27,7 @@ export interface RunReport {
 }
 
 export type RunOptions = ClusterOptions & {
+  readonly seed: number;
   readonly faults: number;
   /** The number of nodes switched off permanently before the first fault. Default 0. */
   readonly retiredNodes?: number;
@@ -44,7 +46,7 @@ export function randomRun(options: RunOptions): RunReport {
   events += cluster.run(Math.min(healsMs, CHAOS_MS + FAULT_MS_MAX) + AFTER_MS);
   cluster.heal();
   events += converge(cluster);
-  const violations = [...cluster.invariants.violations, ...cluster.invariants.convergenceErrors()];
+  const violations = [...allViolations(cluster)];
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);

@@ -37,17 +37,17 @@ export function testRandomFaults(cases: readonly RandomFaultCase[]): void {
     const startedMs = performance.now();
     const reports = seeds.map((seed) => randomRun({ seed, ...options }));
     for (const { seed, longest: ofRun } of reports) {
-      for (const [what, ms] of ofRun) if (ms > (longest.get(what)?.ms ?? -1)) longest.set(what, { ms, seed });
+      for (const [bound, ms] of ofRun) if (ms > (longest.get(bound)?.ms ?? -1)) longest.set(bound, { ms, seed });
     }
-    const bad = reports.filter(({ violations }) => violations.length > 0);
+    const failed = reports.filter(({ violations }) => violations.length > 0);
     spentMs += performance.now() - startedMs;
     runs += seeds.length;
-    expect(bad.slice(0, 3).map(describeRun).join("\n\n")).toBe("");
+    expect(failed.slice(0, 3).map(describeRun).join("\n\n")).toBe("");
   });
   afterAll(() => {
     if (!IS_FULL) return;
     const lines = [...longest].map(
-      ([what, { ms, seed }]) => `  ${what}: ${Math.round(ms)} ms at most (seed ${seed})\n`,
+      ([bound, { ms, seed }]) => `  ${bound}: ${Math.round(ms)} ms at most (seed ${seed})\n`,
     );
     process.stderr.write(`random faults: ${runs} seeds, ${((1_000 * runs) / spentMs).toFixed(1)} a second\n`);
     process.stderr.write(lines.sort().join(""));

@@ -9,7 +9,7 @@ describe("the invariants hold under random faults", () => {
   ]);
 
   test("the same seed gives the same run", () => {
-    const options = { seed: 4711, nodes: 3, addresses: 3, faults: 8, recordsTranscript: true };
+    const options = { seed: 1, nodes: 3, addresses: 3, faults: 8, recordsTranscript: true };
     expect(randomRun(options)).toEqual(randomRun(options));
   });
 });

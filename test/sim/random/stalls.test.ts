@@ -1,9 +1,9 @@
 import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { ADDRESS, allViolations, settledCluster } from "../scenarios/fixtures.ts";
+import { ADDRESS, allViolations, firstSeeds, settledCluster } from "../fixtures.ts";
 import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
 
-const SEEDS = Array.from({ length: IS_FULL ? 100 : 10 }, (_, index) => index + 1);
+const SEEDS = firstSeeds(IS_FULL ? 100 : 10);
 
 test("stalling speakers replace a dead holder without the API server", () => {
   expect(SEEDS.filter((seed) => stalledFailoverMs(seed) > STALLED_FAILOVER_MAX_MS)).toEqual([]);

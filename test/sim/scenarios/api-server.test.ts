@@ -4,30 +4,30 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { injectFault } from "../random/faults.ts";
+import { IS_FULL } from "../../scale.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, settledCluster, vipOf } from "../fixtures.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster, vipOf } from "./fixtures.ts";
 
 /** The holder dies and is replaced. The node then returns, and etcd is restored to before the move. */
 function afterAMove() {
-  const story = settledCluster({ addresses: 3, addresses6: 1 });
-  const { cluster, holder } = story;
+  const scenario = settledCluster({ addresses: 3, addresses6: 1 });
+  const { cluster, holder } = scenario;
   const revision = cluster.api.revision;
   injectFault(cluster, "power", holder, 20_000);
   cluster.run(40_000);
   expect(cluster.holder(ADDRESS)).not.toBe(holder);
-  return { ...story, revision };
+  return { ...scenario, revision };
 }
 
 test("a take-over is announced and recorded although a condition is written every few milliseconds", () => {
   const { cluster, holder } = settledCluster();
   cluster.unplug(holder);
   for (let ran = 0; ran < 1_000; ran += 5) {
-    const vip = cluster.api.vips.get(ADDRESS);
-    if (vip === undefined) throw new Error("no VirtualIP");
-    const told = { type: "InPool", status: "True", reason: "InPool", message: `after ${ran} ms` } as const;
-    const others = vip.conditions.filter(({ type }) => type !== told.type);
-    const condition = { ...told, lastTransitionTime: "", observedGeneration: undefined };
+    const vip = vipOf(cluster);
+    const inPool = { type: "InPool", status: "True", reason: "InPool", message: `after ${ran} ms` } as const;
+    const others = vip.conditions.filter(({ type }) => type !== inPool.type);
+    const condition = { ...inPool, lastTransitionTime: "", observedGeneration: undefined };
     cluster.api.putVip({ ...vip, conditions: [...others, condition] });
     cluster.run(5);
   }
@@ -45,7 +45,7 @@ describe("epochs that go backwards", () => {
   test("reconnecting to a server that lags by three seconds makes no holder withdraw", () => {
     const { cluster } = settledCluster({ addresses: 5 });
     for (const node of cluster.names) {
-      cluster.api.putNode(node, { ...cluster.api.nodes.get(node), labels: { some: "change" } } as never);
+      cluster.api.putNode(node, nodeObject({ labels: { some: "change" } }));
     }
     cluster.api.laggingMs = 3_000;
     cluster.setApiUp(false);
@@ -68,7 +68,7 @@ describe("epochs that go backwards", () => {
     expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
   });
 
-  test.each([1, 2])(
+  test.each(firstSeeds(2))(
     "a restore at the start of a one-minute API outage is detected when the server returns (seed %i)",
     (seed) => {
       const { cluster, holder } = settledCluster({ seed, nodes: 2 });
@@ -90,13 +90,13 @@ describe("epochs that go backwards", () => {
   );
 
   test("after a restore that no resourceVersion reveals, a node that is probed reads the record and withdraws", () => {
-    const { cluster, holder } = settledCluster({ seed: 1 });
+    const { cluster, holder } = settledCluster();
     const revision = cluster.api.revision;
     cluster.kill(holder);
     // Restore to between two renewals of the new holder, so that its Lease keeps the same revision.
     for (let ran = 0; ran < 10_000 && cluster.holder(ADDRESS) === holder; ran += 10) cluster.run(10);
-    const taker = cluster.holder(ADDRESS) ?? "";
-    const before = Number(cluster.api.leases.get(taker)?.meta.resourceVersion);
+    const newHolder = cluster.holder(ADDRESS) ?? "";
+    const before = Number(cluster.api.leases.get(newHolder)?.meta.resourceVersion);
     expect(before).toBeGreaterThan(revision);
     cluster.run(20);
     cluster.api.rollBack(before, false);
@@ -125,7 +125,7 @@ describe("watches that stay open but deliver nothing", () => {
     injectFault(cluster, "cut-off", holder, 8_000);
     if (isForgotten) cluster.api.loseConnections(holder);
     cluster.run(100);
-    cluster.api.putNode(holder, { ...cluster.api.nodes.get(holder), outOfService: true } as never);
+    cluster.api.putNode(holder, nodeObject({ outOfService: true }));
     cluster.run(8_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.run(6_000);
@@ -138,7 +138,7 @@ describe("watches that stay open but deliver nothing", () => {
 test("if calls work but watches are half-open, the undelivered renewal triggers a relist", () => {
   const { cluster, holder } = settledCluster();
   cluster.api.stallWatches(holder);
-  cluster.api.putNode(holder, { ...cluster.api.nodes.get(holder), outOfService: true } as never);
+  cluster.api.putNode(holder, nodeObject({ outOfService: true }));
   // A renewal within 3.6 s, 3 s for the watch to fail to deliver it, then lists and a hand-over.
   cluster.run(9_000);
   expect(cluster.moves.map(({ reason }) => reason)).toEqual(["hand-over-not-candidate"]);
@@ -146,7 +146,7 @@ test("if calls work but watches are half-open, the undelivered renewal triggers 
   expect(allViolations(cluster)).toEqual([]);
 });
 
-test.each([4, 8, 10, 11])(
+test.each(firstSeeds(IS_FULL ? 12 : 1))(
   "a restore is detected even if the next renewals get the same resourceVersions again (seed %i)",
   (seed) => {
     const { cluster, holder } = settledCluster({ seed, nodes: 2 });

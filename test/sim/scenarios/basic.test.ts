@@ -1,46 +1,17 @@
 /** The basic failure sequences that the protocol rules exist for, each with its required outcome. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, firstSeeds, post, setTrafficPolicy, settledCluster, vipOf } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { endpointsOn, link, nodeObject, SERVICE } from "../world/objects.ts";
 
-const ADDRESS = "10.0.0.100";
-
-interface Scenario {
-  readonly cluster: Cluster;
-  readonly holder: string;
-  readonly others: readonly string[];
-}
-
-function settledCluster(
-  options: { readonly addresses?: number; readonly nodes?: number; readonly seed?: number } = {},
-): Scenario {
-  const cluster = new Cluster({
-    seed: options.seed ?? 7,
-    nodes: options.nodes ?? 3,
-    addresses: options.addresses ?? 1,
-  });
-  cluster.run(5_000);
-  const holder = cluster.holder(ADDRESS) ?? "";
-  cluster.invariants.resetGaps();
-  return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
-}
-
-function expectNoViolations(cluster: Cluster): void {
-  expect(cluster.invariants.violations).toEqual([]);
-  expect(cluster.invariants.convergenceErrors()).toEqual([]);
-}
-
-function setProxy(cluster: Cluster, node: string, ready: boolean): void {
-  cluster.processes.get(node)?.[0]?.post({ type: "proxy", ready });
-}
-
 describe("basic scenarios", () => {
   test("new addresses are spread over the nodes and announced by their recorded holders", () => {
-    const { cluster } = settledCluster({ addresses: 30 });
-    expectNoViolations(cluster);
+    const cluster = new Cluster({ nodes: 3, addresses: 30 });
+    cluster.run(5_000);
+    expect(allViolations(cluster)).toEqual([]);
     expect(new Set([...cluster.api.vips.values()].map((vip) => vip.holder?.node)).size).toBe(3);
-    expect(cluster.moves.every((move) => move.reason === "first-holder")).toBe(true);
+    expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(30).fill("first-holder"));
   });
 
   test("a holder whose speaker died is replaced by failure detection", () => {
@@ -56,11 +27,11 @@ describe("basic scenarios", () => {
     const { cluster, holder } = settledCluster();
     cluster.kill(holder);
     cluster.run(20_000);
-    const taker = cluster.holder(ADDRESS);
+    const newHolder = cluster.holder(ADDRESS);
     cluster.start(holder);
     cluster.run(60_000);
-    expect(cluster.holder(ADDRESS)).toBe(taker);
-    expectNoViolations(cluster);
+    expect(cluster.holder(ADDRESS)).toBe(newHolder);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("nothing moves during a two-minute API outage", () => {
@@ -70,7 +41,7 @@ describe("basic scenarios", () => {
     cluster.run(180_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("nothing moves when every Node turns NotReady", () => {
@@ -82,7 +53,7 @@ describe("basic scenarios", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
   });
 
-  test.each([1, 2, 3, 4])(
+  test.each(firstSeeds(4))(
     "a holder without API access keeps the address until its Node is NotReady, then withdraws (seed %i)",
     (seed) => {
       const { cluster, holder } = settledCluster({ seed });
@@ -93,7 +64,7 @@ describe("basic scenarios", () => {
       expect(cluster.holder(ADDRESS)).not.toBe(holder);
       expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([cluster.holder(ADDRESS)]);
       expect(cluster.invariants.longestOverlapMs).toBeLessThan(400);
-      expectNoViolations(cluster);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
@@ -104,7 +75,7 @@ describe("basic scenarios", () => {
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBe(2);
     expect(cluster.moves.at(-1)?.reason).toBe("same-node-restart");
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([1, 3])("after a total power failure, each of %i nodes announces its own addresses at once", (nodes) => {
@@ -113,7 +84,7 @@ describe("basic scenarios", () => {
     cluster.setApiUp(false);
     for (const node of cluster.names) {
       // After a boot the kubelet starts the same pods again.
-      const pod = cluster.processes.get(node)?.[0]?.instance.split("/")[0];
+      const pod = cluster.podOf(node);
       cluster.kill(node);
       cluster.unplug(node);
       cluster.timeline.after(offMs, () => {
@@ -125,9 +96,9 @@ describe("basic scenarios", () => {
     cluster.run(offMs);
     cluster.resetOutages();
     cluster.run(10_000);
-    expect(cluster.moves.slice(4).map(({ reason }) => reason)).toEqual(Array(4).fill("same-node-restart"));
+    expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(4).fill("same-node-restart"));
     expect(cluster.longestOutageMs).toBeLessThanOrEqual(1_100);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a rolling update of every speaker moves nothing, writes no record and leaves no gap", () => {
@@ -142,7 +113,7 @@ describe("basic scenarios", () => {
     expect([...cluster.api.vips.values()].map((vip) => vip.holder)).toEqual(before);
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect([...cluster.processes.values()].map((processes) => processes.length)).toEqual([1, 1, 1]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("on SIGTERM the process hands every address over without a gap and exits", () => {
@@ -152,7 +123,7 @@ describe("basic scenarios", () => {
     expect(cluster.invariants.longestGapMs).toBe(0);
     expect(cluster.isUp(holder)).toBe(false);
     expect([...cluster.api.vips.values()].some((vip) => vip.holder?.node === holder)).toBe(false);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("if a successor does not announce, the holder skips it and takes the address back with a higher epoch", () => {
@@ -171,9 +142,7 @@ describe("basic scenarios", () => {
 
   test("with policy Local, the address moves to a node with a ready endpoint when the last local one starts terminating", () => {
     const { cluster, holder, others } = settledCluster();
-    const vip = cluster.api.vips.get(ADDRESS);
-    if (vip === undefined) throw new Error("the address is missing");
-    cluster.api.putVip({ ...vip, services: vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" })) });
+    setTrafficPolicy(cluster, "Local");
     cluster.run(500);
     cluster.api.putEndpoints(SERVICE, endpointsOn([others[1] ?? ""], [holder, others[1] ?? ""]));
     cluster.run(3_000);
@@ -198,11 +167,11 @@ describe("basic scenarios", () => {
     cluster.run(2_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(cluster.invariants.longestGapMs).toBeLessThan(300);
-    const taker = cluster.holder(ADDRESS);
+    const newHolder = cluster.holder(ADDRESS);
     cluster.plug(holder);
     cluster.run(20_000);
-    expect(cluster.holder(ADDRESS)).toBe(taker);
-    expectNoViolations(cluster);
+    expect(cluster.holder(ADDRESS)).toBe(newHolder);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a holder that was frozen for 30 s and replaced sends no reply when it resumes", () => {
@@ -212,25 +181,22 @@ describe("basic scenarios", () => {
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     cluster.run(30_000);
     expect(cluster.invariants.longestOverlapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a deleted VirtualIP is withdrawn before its release is recorded", () => {
-    const { cluster, holder } = settledCluster();
-    const vip = cluster.api.vips.get(ADDRESS);
-    if (vip === undefined) throw new Error("the address is missing");
+    const { cluster } = settledCluster();
+    const vip = vipOf(cluster);
     cluster.api.putVip({ ...vip, meta: { ...vip.meta, deletionTimestamp: "2026-01-01T00:00:00Z" } });
     cluster.run(1_000);
     expect(cluster.api.vips.get(ADDRESS)?.holder).toMatchObject({ node: "", epoch: 2, reason: "holder-released" });
     expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     expect(cluster.invariants.violations).toEqual([]);
-    expect(holder).not.toBe("");
   });
 
   test("a VirtualIP is recreated for another Service while the holder cannot see it", () => {
     const { cluster, holder } = settledCluster();
-    const vip = cluster.api.vips.get(ADDRESS);
-    if (vip === undefined) throw new Error("the address is missing");
+    const vip = vipOf(cluster);
     cluster.setApiReachable(holder, false);
     cluster.run(200);
     cluster.api.deleteVip(ADDRESS);
@@ -238,12 +204,12 @@ describe("basic scenarios", () => {
     cluster.run(5_000);
     cluster.setApiReachable(holder, true);
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([0, 1])("a node without a healthy kube-proxy is not chosen as successor (standby %i)", (index) => {
     const { cluster, holder, others } = settledCluster({ addresses: 5 });
-    setProxy(cluster, others[index] ?? "", false);
+    post(cluster, others[index] ?? "", { type: "proxy", ready: false });
     const moves = cluster.moves.length;
     cluster.run(10_000);
     expect(cluster.moves).toHaveLength(moves);
@@ -261,43 +227,43 @@ describe("basic scenarios", () => {
 
   test("an unannounced address is taken over even if no node has a healthy kube-proxy", () => {
     const { cluster, holder } = settledCluster();
-    for (const node of cluster.names) setProxy(cluster, node, false);
+    for (const node of cluster.names) post(cluster, node, { type: "proxy", ready: false });
     cluster.run(10_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.kill(holder);
     cluster.run(20_000);
     expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
-    const lone = new Cluster({ seed: 3, nodes: 1, addresses: 1 });
-    setProxy(lone, "n1", false);
-    lone.run(5_000);
-    expect(lone.holder(ADDRESS)).toBe("n1");
+    const singleNode = new Cluster({ nodes: 1, addresses: 1 });
+    post(singleNode, "n1", { type: "proxy", ready: false });
+    singleNode.run(5_000);
+    expect(singleNode.holder(ADDRESS)).toBe("n1");
   });
 
   test("nodes whose kernel has the address are ineligible, the condition says why, and strictARP fixes it", () => {
     const { cluster, holder } = settledCluster();
     const ipvs0 = { ...link("n0", false), index: 9, name: "kube-ipvs0", broadcast: false };
     const bound = { ...ipvs0, addresses: [{ address: ADDRESS, prefixLength: 32, metric: 0 }] };
-    const tell = (node: string, arpIgnore: number): void => {
+    const bindAddress = (node: string, arpIgnore: number): void => {
       const process = cluster.processes.get(node)?.[0];
       process?.post({ type: "arp-ignore", byInterface: new Map([["eth0", arpIgnore]]) });
       process?.post({ type: "worker", message: { type: "links", links: [link(node, true), bound] } });
     };
-    tell(holder, 0);
+    bindAddress(holder, 0);
     cluster.run(5_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(cluster.moves.at(-1)?.reason).toBe("hand-over-not-candidate");
-    for (const node of cluster.names) tell(node, 0);
+    for (const node of cluster.names) bindAddress(node, 0);
     cluster.run(10_000);
     expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     const conditions = cluster.api.vips.get(ADDRESS)?.conditions ?? [];
-    const announced = conditions.find((one) => one.type === "Announced");
+    const announced = conditions.find(({ type }) => type === "Announced");
     expect(announced?.status).toBe("False");
     expect(announced?.message).toContain(`${cluster.names.join(", ")}: its kernel treats the address as local`);
     expect(announced?.message).toContain("strictARP: true");
-    for (const node of cluster.names) tell(node, 1);
+    for (const node of cluster.names) bindAddress(node, 1);
     cluster.run(10_000);
     expect(cluster.invariants.announcingNodes(ADDRESS)).toHaveLength(1);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("exactly one speaker reports, once, that there is no candidate", () => {
@@ -305,14 +271,14 @@ describe("basic scenarios", () => {
     for (const name of cluster.names) cluster.api.putNode(name, nodeObject({ outOfService: true }));
     cluster.run(5_000);
     const conditions = cluster.api.vips.get(ADDRESS)?.conditions ?? [];
-    expect(conditions.find((one) => one.type === "Announced")).toMatchObject({
+    expect(conditions.find(({ type }) => type === "Announced")).toMatchObject({
       status: "False",
       reason: "NodesExcluded",
     });
     const { revision } = cluster.api;
-    const renewals = (): number => cluster.names.length * 5;
+    const renewals = cluster.names.length * 5;
     cluster.run(12_000);
-    expect(cluster.api.revision - revision).toBeLessThanOrEqual(renewals());
+    expect(cluster.api.revision - revision).toBeLessThanOrEqual(renewals);
   });
 
   test("in the steady state an address causes no API traffic", () => {
@@ -322,6 +288,6 @@ describe("basic scenarios", () => {
     const before = versions();
     cluster.run(60_000);
     expect(versions()).toEqual(before);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });

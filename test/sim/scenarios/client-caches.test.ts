@@ -4,38 +4,46 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { type Fault, injectFault } from "../random/faults.ts";
+import { type Fault, injectFault } from "../faults.ts";
+import {
+  ADDRESS,
+  allViolations,
+  cachedNodes,
+  firstSeeds,
+  recordAnnouncements,
+  setTrafficPolicy,
+  settledCluster,
+} from "../fixtures.ts";
 import { percentiles } from "../random/outages.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, settledCluster } from "./fixtures.ts";
 
 /** Tracks the longest time that a cache pointed to a non-announcing node while another node announced the address. */
 function watchCaches(cluster: Cluster): { readonly longestMs: number } {
   const seen = { longestMs: 0 };
   const since = new Map<string, number>();
-  const look = (): void => {
+  const check = (): void => {
     for (const host of cluster.hosts) {
       for (const address of cluster.api.vips.keys()) {
         const key = `${host.name} ${address}`;
         const node = host.nodeOf(address);
-        const answering = cluster.invariants.announcingNodes(address);
-        const isWrong = node !== undefined && answering.length > 0 && !answering.includes(node);
-        if (isWrong && !since.has(key)) since.set(key, cluster.timeline.now);
-        if (!isWrong) since.delete(key);
+        const announcers = cluster.invariants.announcingNodes(address);
+        const isStale = node !== undefined && announcers.length > 0 && !announcers.includes(node);
+        if (isStale && !since.has(key)) since.set(key, cluster.timeline.now);
+        if (!isStale) since.delete(key);
         else seen.longestMs = Math.max(seen.longestMs, cluster.timeline.now - (since.get(key) ?? 0));
       }
     }
-    cluster.timeline.afterQuiet(1, look);
+    cluster.timeline.afterQuiet(1, check);
   };
-  look();
+  check();
   return seen;
 }
 
 const MIXED = { addresses: 3, addresses6: 3 } as const;
 
 describe("a planned move causes no client outage and no stale cache entry", () => {
-  const seeds = IS_FULL ? [1, 2, 3, 4, 5] : [1];
+  const seeds = firstSeeds(IS_FULL ? 5 : 1);
 
   test.each(["sigterm", "rolling-update"] as const)("%s", (fault: Fault) => {
     for (const seed of seeds) {
@@ -51,7 +59,7 @@ describe("a planned move causes no client outage and no stale cache entry", () =
     }
   });
 
-  test("the holder gets the exclude label", () => {
+  test("the holder goes out of service", () => {
     for (const seed of seeds) {
       const { cluster, holder } = settledCluster({ seed, ...MIXED });
       const caches = watchCaches(cluster);
@@ -66,10 +74,7 @@ describe("a planned move causes no client outage and no stale cache entry", () =
 
   test("the last ready endpoint of a node turns terminating", () => {
     const { cluster, holder, others } = settledCluster(MIXED);
-    for (const vip of cluster.api.vips.values()) {
-      const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" as const }));
-      cluster.api.putVip({ ...vip, services });
-    }
+    setTrafficPolicy(cluster, "Local");
     cluster.run(1_000);
     const caches = watchCaches(cluster);
     cluster.api.putEndpoints(SERVICE, endpointsOn(others, [holder, ...others]));
@@ -99,13 +104,12 @@ test("a new process that inherits a hand-over from its predecessor announces it,
   expect(allViolations(cluster)).toEqual([]);
 });
 
-/** Few seeds in `make check`, which must finish within a minute. */
-const SEEDS = IS_FULL ? 40 : 2;
+const SEEDS = firstSeeds(IS_FULL ? 40 : 2);
 
 describe("a dead holder causes a client outage of under half a second, whatever the state of the cache", () => {
   test.each(["power", "unplug", "dead-port", "partition"] as const)("%s, over many seeds", (fault: Fault) => {
     const outages: number[] = [];
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const { cluster, holder } = settledCluster({ seed, ...MIXED });
       injectFault(cluster, fault, holder, 100_000);
       cluster.run(4_000);
@@ -122,12 +126,12 @@ describe("clients accept every announcement at once", () => {
     const { cluster, holder } = settledCluster(MIXED);
     injectFault(cluster, "power", holder, 3_000);
     cluster.run(1_000);
-    const taker = cluster.holder(ADDRESS);
-    expect(cachedNodes(cluster)).toEqual([taker]);
+    const newHolder = cluster.holder(ADDRESS);
+    expect(cachedNodes(cluster)).toEqual([newHolder]);
     // The address moves again within the lock time that the first move started.
-    for (const process of cluster.processes.get(taker ?? "") ?? []) process.shutDown();
+    for (const process of cluster.processes.get(newHolder ?? "") ?? []) process.shutDown();
     cluster.run(800);
-    expect(cluster.holder(ADDRESS)).not.toBe(taker);
+    expect(cluster.holder(ADDRESS)).not.toBe(newHolder);
     expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
   });
 
@@ -156,12 +160,7 @@ describe("the clients were on the other side of a partition", () => {
 
   test("a flapping router does not cause continuous announcements", () => {
     const { cluster } = settledCluster({ addresses: 1 });
-    let announced = 0;
-    const announce = cluster.network.announce.bind(cluster.network);
-    cluster.network.announce = (from, address, form) => {
-      announced += 1;
-      announce(from, address, form);
-    };
+    const sent = recordAnnouncements(cluster);
     for (let round = 0; round < 12; round++) {
       cluster.network.hasGateway = false;
       cluster.run(7_000);
@@ -169,8 +168,8 @@ describe("the clients were on the other side of a partition", () => {
       cluster.run(3_000);
     }
     // Over two minutes: five rounds of two frames every 30 s, plus one more set at the boundary.
-    expect(announced).toBeGreaterThanOrEqual(10);
-    expect(announced).toBeLessThanOrEqual(50);
+    expect(sent.length).toBeGreaterThanOrEqual(10);
+    expect(sent.length).toBeLessThanOrEqual(50);
     expect(cluster.moves).toEqual([]);
   });
 

@@ -1,8 +1,8 @@
 /** A holder finds that a peer announces its address, or that the record is no longer the one that it knows. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster, vipOf } from "../fixtures.ts";
 import { macOf } from "../world/objects.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, podOf, settledCluster, vipOf } from "./fixtures.ts";
 
 test("a holder leaves no gap when a peer announces in error and a quick read confirms the record", () => {
   const { cluster, holder, others } = settledCluster();
@@ -73,7 +73,7 @@ test("a node whose Lease was deleted during a partition still counts as a peer w
 test("a restarted speaker does not announce what peers without API access took over, although the records name it", () => {
   const { cluster, holder, others } = settledCluster({ addresses: 4 });
   for (const other of others) cluster.setApiReachable(other, false);
-  const pod = podOf(cluster, holder);
+  const pod = cluster.podOf(holder);
   cluster.kill(holder);
   cluster.run(3_000);
   cluster.start(holder, pod);

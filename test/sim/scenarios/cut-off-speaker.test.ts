@@ -1,9 +1,9 @@
 /** A holder's speaker loses the API server while its kubelet does not, as when kube-proxy's rules are deleted. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
 /** Each second of a kubelet's renewal interval. */
 const PHASES_MS = Array.from({ length: 10 }, (_, index) => index * 1_000);
@@ -28,7 +28,7 @@ function healAndCheck(cluster: Cluster): void {
 
 describe("the holder is replaced", () => {
   test.each(PHASES_MS)("after 20 to 45 s, by the next candidate (fault at %i ms)", (phaseMs) => {
-    const { cluster, holder, others } = settledCluster({ seed: phaseMs, nodes: 4 });
+    const { cluster, holder, others } = settledCluster({ nodes: 4 });
     const weightOf = cluster.processes.get(holder)?.[0]?.state.placements.get(ADDRESS)?.weightOf ?? (() => 0);
     const [next] = others.toSorted((left, right) => weightOf(right) - weightOf(left));
     cluster.run(phaseMs);

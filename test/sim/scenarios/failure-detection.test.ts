@@ -1,37 +1,26 @@
 /** The failure sequences that the failure detector exists for. */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { injectFault } from "../random/faults.ts";
-import { Cluster, type ClusterOptions } from "../world/cluster.ts";
+import { injectFault } from "../faults.ts";
+import {
+  ADDRESS,
+  allViolations,
+  FOR_LONG_MS,
+  firstSeeds,
+  measureProbeRate,
+  recordAnnouncements,
+  settledCluster,
+} from "../fixtures.ts";
 import { macOf } from "../world/objects.ts";
-import { measureProbeRate } from "./fixtures.ts";
-
-const ADDRESS = "10.0.0.100";
-
-function settledCluster(options: Partial<ClusterOptions> = {}) {
-  const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1, ...options });
-  cluster.run(12_000);
-  const holder = cluster.holder(ADDRESS) ?? "";
-  cluster.invariants.resetGaps();
-  cluster.moves.length = 0;
-  return { cluster, holder, others: cluster.names.filter((name) => name !== holder) };
-}
-
-function expectNoViolations(cluster: Cluster): void {
-  expect(cluster.invariants.violations).toEqual([]);
-  expect(cluster.invariants.convergenceErrors()).toEqual([]);
-}
-
-const FOR_LONG_MS = 60_000;
 
 describe("a node that dies", () => {
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])("is detected and replaced within half a second (seed %i)", (seed) => {
+  test.each(firstSeeds(8))("is detected and replaced within half a second (seed %i)", (seed) => {
     const { cluster, holder } = settledCluster({ seed, addresses: 6 });
     injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(new Set(cluster.moves.map(({ reason }) => reason))).toEqual(new Set(["holder-unreachable"]));
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced by the second candidate 100 ms later if the first candidate dies too", () => {
@@ -40,32 +29,30 @@ describe("a node that dies", () => {
     injectFault(cluster, "power", others[0] ?? "", FOR_LONG_MS);
     cluster.run(5_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(900);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
-  longTest.each([500])(
-    "is replaced within two seconds in a cluster with %i addresses, despite the limit on concurrent writes",
-    (addresses) => {
-      const { cluster, holder, others } = settledCluster({ addresses, seed: 3 });
-      for (const node of others) expect(cluster.names).toContain(node);
+  longTest(
+    "is replaced within two seconds in a cluster with 500 addresses, despite the limit on concurrent writes",
+    () => {
+      const { cluster, holder } = settledCluster({ addresses: 500 });
       injectFault(cluster, "power", holder, FOR_LONG_MS);
       cluster.run(6_000);
       expect(cluster.invariants.longestGapMs).toBeLessThan(2_000);
-      expectNoViolations(cluster);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
   test("is replaced just as fast after two earlier failovers of its address", () => {
     // More than half of the segment must still be alive for the third take-over.
-    const { cluster } = settledCluster({ nodes: 7, drift: 0.02 });
-    cluster.resetOutages();
+    const { cluster } = settledCluster({ nodes: 7 });
     for (let death = 0; death < 3; death++) {
       injectFault(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
       cluster.run(3_000);
     }
     // At the third death, dead nodes may rank first, and each adds 100 ms (540 ms in the worst of sixty seeds).
     expect(cluster.longestOutageMs).toBeLessThan(600);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("must also miss a Lease renewal if there are two nodes and no gateway", () => {
@@ -74,7 +61,7 @@ describe("a node that dies", () => {
     cluster.run(9_000);
     expect(cluster.invariants.longestGapMs).toBeGreaterThan(900);
     expect(cluster.invariants.longestGapMs).toBeLessThan(7_500);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced with the gateway as witness if there are two nodes", () => {
@@ -82,7 +69,7 @@ describe("a node that dies", () => {
     injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced during an API outage, and the take-over is recorded afterwards", () => {
@@ -96,7 +83,7 @@ describe("a node that dies", () => {
     cluster.setApiUp(true);
     cluster.run(15_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced without waiting for the record when API calls take two seconds", () => {
@@ -108,7 +95,7 @@ describe("a node that dies", () => {
     cluster.run(30_000);
     cluster.api.slowMs = 0;
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -119,7 +106,7 @@ describe("an isolated node takes over nothing", () => {
     cluster.run(40_000);
     expect(cluster.moves).toEqual([]);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("the other nodes take over when the holder's port dies with its carrier up", () => {
@@ -129,7 +116,7 @@ describe("an isolated node takes over nothing", () => {
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-unreachable"]);
     cluster.run(30_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("in a partition with API access, only the side with more than half of the hosts takes over", () => {
@@ -138,12 +125,12 @@ describe("an isolated node takes over nothing", () => {
     cluster.network.sides.set(holder, 1);
     cluster.network.sides.set(others[0] ?? "", 1);
     cluster.run(3_000);
-    const takers = new Set(cluster.moves.map(({ node }) => node));
-    expect(takers.has(holder) || takers.has(others[0] ?? "")).toBe(false);
-    expect(takers.size).toBeGreaterThan(0);
+    const newHolders = new Set(cluster.moves.map(({ node }) => node));
+    expect(newHolders.has(holder) || newHolders.has(others[0] ?? "")).toBe(false);
+    expect(newHolders.size).toBeGreaterThan(0);
     cluster.heal();
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -154,7 +141,7 @@ describe("an unresponsive speaker on a live node", () => {
     cluster.run(20_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["same-node-restart"]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced after two seconds if it stays down", () => {
@@ -163,27 +150,27 @@ describe("an unresponsive speaker on a live node", () => {
     cluster.run(5_000);
     expect(cluster.moves.map(({ reason }) => reason)).toEqual(["holder-speaker-silent"]);
     expect(cluster.invariants.longestGapMs).toBeLessThan(3_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("is replaced in time if its replacement pod finds the Lease of a pod that no longer exists", () => {
-    const { cluster, holder } = settledCluster({ drift: 0.02 });
+    const { cluster, holder } = settledCluster();
     cluster.run(5_000);
     cluster.kill(holder);
     cluster.heal();
     cluster.run(30_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([1_000, 5_000, 60_000])(
     "does not reply for an address that was taken over while it was frozen for %i ms",
-    (lastMs) => {
+    (durationMs) => {
       const { cluster, holder } = settledCluster({ addresses: 5 });
-      injectFault(cluster, "freeze", holder, lastMs);
-      cluster.run(lastMs + 10_000);
+      injectFault(cluster, "freeze", holder, durationMs);
+      cluster.run(durationMs + 10_000);
       expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(150);
-      if (lastMs === 1_000) expect(cluster.moves).toEqual([]);
-      expectNoViolations(cluster);
+      if (durationMs === 1_000) expect(cluster.moves).toEqual([]);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 });
@@ -194,18 +181,13 @@ describe("the holder's addresses are announced while it is frozen for a second",
     cluster.setApiUp(withApi);
     injectFault(cluster, "freeze", holder, 1_000);
     cluster.run(500);
-    const worker = [...cluster.network.workers].find((one) => one.node === holder);
+    const worker = [...cluster.network.workers].find(({ node }) => node === holder);
     worker?.onAnnouncement(cluster.network, ADDRESS, mac === "" ? macOf(others[0] ?? "") : mac);
-    const defended: string[] = [];
-    const announce = cluster.network.announce.bind(cluster.network);
-    cluster.network.announce = (from, address, form) => {
-      defended.push(from);
-      announce(from, address, form);
-    };
+    const sent = recordAnnouncements(cluster);
     cluster.run(500);
     cluster.invariants.resetGaps();
     cluster.run(3_000);
-    return { cluster, holder, defended: new Set(defended) };
+    return { cluster, holder, defended: new Set(sent.map(({ node }) => node)) };
   };
 
   test.each([
@@ -218,7 +200,7 @@ describe("the holder's addresses are announced while it is frozen for a second",
     expect(defended).toEqual(new Set([holder]));
     cluster.setApiUp(true);
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("by a peer, in error: the holder withdraws until a read confirms its record", () => {
@@ -227,24 +209,24 @@ describe("the holder's addresses are announced while it is frozen for a second",
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
-test.each([1, 2, 3])(
+test.each(firstSeeds(3))(
   "with API calls of three seconds, a holder that withdrew resumes within a second if no other node has the address (seed %i)",
   (seed) => {
     const { cluster, holder, others } = settledCluster({ seed });
     cluster.api.slowMs = 3_000;
     // With frame loss, a peer occasionally announces in error and then withdraws again.
     cluster.network.loss = 0.001;
-    const worker = [...cluster.network.workers].find((one) => one.node === holder);
+    const worker = [...cluster.network.workers].find(({ node }) => node === holder);
     worker?.onAnnouncement(cluster.network, ADDRESS, macOf(others[0] ?? ""));
     cluster.run(20_000);
     expect(cluster.invariants.longestGapMs).toBeGreaterThan(0);
     expect(cluster.invariants.longestGapMs).toBeLessThan(700);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   },
 );
 
@@ -262,7 +244,7 @@ describe("a paused machine whose clocks show no gap", () => {
     expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(withinMs);
     cluster.setApiUp(true);
     cluster.run(20_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -278,7 +260,7 @@ test("when a partition heals during an API outage, one of the two holders withdr
   for (const vip of cluster.api.vips.values()) expect(cluster.invariants.announcingNodes(vip.address)).toHaveLength(1);
   cluster.setApiUp(true);
   cluster.run(20_000);
-  expectNoViolations(cluster);
+  expect(allViolations(cluster)).toEqual([]);
 });
 
 longTest("20 % frame loss moves nothing in five minutes", () => {
@@ -286,7 +268,7 @@ longTest("20 % frame loss moves nothing in five minutes", () => {
   cluster.network.loss = 0.2;
   cluster.run(300_000);
   expect(cluster.moves).toEqual([]);
-  expectNoViolations(cluster);
+  expect(allViolations(cluster)).toEqual([]);
 });
 
 longTest("with nine nodes, each sends and receives about thirty probes a second", () => {

@@ -1,10 +1,10 @@
 /** A foreign host uses an address that a node holds or is about to hold. */
 import { expect, test } from "@jest/globals";
 import { findCondition } from "../../../lib/model/conditions.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, recordAnnouncements, settledCluster } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { serviceAddress } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, recordAnnouncements, settledCluster } from "./fixtures.ts";
 
 const FOREIGN_MAC = "02:00:00:00:ee:ee";
 
@@ -13,7 +13,7 @@ function announceToWorkers({ network }: Cluster): void {
 }
 
 test("an address that a foreign host already uses is never announced", () => {
-  const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 2 });
+  const cluster = new Cluster({ nodes: 3, addresses: 2 });
   cluster.network.foreignHosts.set(ADDRESS, FOREIGN_MAC);
   cluster.run(20_000);
   expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);

@@ -2,9 +2,9 @@
 import { expect, test } from "@jest/globals";
 import { parseNextAddresses } from "../../../lib/model/next-addresses.ts";
 import { FOREIGN_HOSTS_ANNOTATION } from "../../../lib/model/speaker-lease.ts";
+import { allViolations, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { addressOf, serviceAddress, virtualIP } from "../world/objects.ts";
-import { allViolations, settledCluster } from "./fixtures.ts";
 
 const HOST = "02:aa:00:00:00:01";
 /** A pool with Service addresses and the nodes' own addresses. */
@@ -23,7 +23,7 @@ function publishedForeignHosts(cluster: Cluster): readonly string[] {
 }
 
 /** Runs for the given time, and returns whether there were no more writes than the regular Lease renewals. */
-const isQuiet = (cluster: Cluster, forMs: number): boolean => {
+const writesOnlyRenewals = (cluster: Cluster, forMs: number): boolean => {
   const before = cluster.api.store.next;
   cluster.run(forMs);
   return cluster.api.store.next - before <= Math.ceil(forMs / 2_400) * cluster.names.length;
@@ -45,7 +45,11 @@ test("one speaker publishes a foreign host and its MAC within seconds, and ignor
 test("nothing is written if no host replies", () => {
   const { cluster } = settledCluster();
   publishNextAddresses(cluster);
-  expect([isQuiet(cluster, 30_000), publishedForeignHosts(cluster), allViolations(cluster)]).toEqual([true, [], []]);
+  expect([writesOnlyRenewals(cluster, 30_000), publishedForeignHosts(cluster), allViolations(cluster)]).toEqual([
+    true,
+    [],
+    [],
+  ]);
 });
 
 test("the pool's addresses are scanned even before the first Service exists", () => {
@@ -60,9 +64,9 @@ test("the pool's addresses are scanned even before the first Service exists", ()
 });
 
 test("scanning does not change which nodes get the first addresses", () => {
-  const holdersOf = (isAsked: boolean): readonly (string | undefined)[] => {
+  const holdersOf = (isScanned: boolean): readonly (string | undefined)[] => {
     const { cluster } = settledCluster({ addresses: 0 });
-    if (isAsked) publishNextAddresses(cluster);
+    if (isScanned) publishNextAddresses(cluster);
     cluster.run(10_000);
     const names = Array.from({ length: 12 }, (_, at) => serviceAddress(at + 1));
     for (const name of names) cluster.api.putVip(virtualIP(name, 0));
@@ -78,8 +82,10 @@ test("another speaker continues the scan when the scanning one dies", () => {
   cluster.network.foreignHosts.set(serviceAddress(7), HOST);
   publishNextAddresses(cluster);
   cluster.run(4_000);
-  const asker = [...cluster.api.leases.values()].find((one) => one.meta.annotations[FOREIGN_HOSTS_ANNOTATION] !== "{}");
-  cluster.retire(asker?.node ?? "");
+  const scanner = [...cluster.api.leases.values()].find(
+    (lease) => lease.meta.annotations[FOREIGN_HOSTS_ANNOTATION] !== "{}",
+  );
+  cluster.retire(scanner?.node ?? "");
   cluster.run(20_000);
   expect(publishedForeignHosts(cluster)).toHaveLength(2);
 });

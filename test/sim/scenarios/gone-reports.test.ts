@@ -1,10 +1,10 @@
 /** Which peers the speakers report as gone in their Leases. The controller marks the pods of those nodes not ready. */
 import { describe, expect, test } from "@jest/globals";
 import { readGonePeers } from "../../../lib/model/dead-nodes.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import { describeRun, randomRun } from "../random/random-run.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { allViolations, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
 /** Returns `reporter>peer` for every report in the API server. */
 function reports(cluster: Cluster): readonly string[] {
@@ -37,7 +37,7 @@ describe("reports of gone peers", () => {
 });
 
 describe("with markPodsNotReady", () => {
-  const SEEDS = [1, 2, 3, 4, 5];
+  const SEEDS = firstSeeds(5);
 
   test.each(SEEDS)("a dead node that holds no address is reported within 2 s (seed %i)", (seed) => {
     const { cluster, holder, others } = settledCluster({ seed, probesAllPeers: true });

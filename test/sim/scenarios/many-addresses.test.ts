@@ -1,15 +1,15 @@
 /** A node takes over or is handed hundreds of addresses at once. */
 import { expect } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, EDGE, FOR_LONG_MS, heldBy, preferEdgeNodes, recordAnnouncements } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
-import { allViolations, EDGE, FOR_LONG_MS, heldBy, preferEdgeNodes, recordAnnouncements } from "./fixtures.ts";
 
 // The node sees each record up to 700 ms late. Announcing all addresses together would take another half second, and
 // the last hand-overs would time out.
 longTest("a preferred node that returns is handed no more addresses at once than it can announce in time", () => {
-  const cluster = new Cluster({ seed: 7, nodes: 2, addresses: 500, hosts: false, latencyMsMax: 3, watchLagMsMax: 700 });
+  const cluster = new Cluster({ nodes: 2, addresses: 500, hosts: false, latencyMsMax: 3, watchLagMsMax: 700 });
   preferEdgeNodes(cluster);
   cluster.api.putNode("n2", nodeObject({ labels: EDGE }));
   cluster.kill("n2");
@@ -26,7 +26,7 @@ longTest("a preferred node that returns is handed no more addresses at once than
 longTest(
   "a node that takes over hundreds of addresses sends 1,000 announcements a second, after a burst of ten",
   () => {
-    const cluster = new Cluster({ seed: 7, nodes: 2, addresses: 500, hosts: false });
+    const cluster = new Cluster({ nodes: 2, addresses: 500, hosts: false });
     cluster.run(12_000);
     const lost = heldBy(cluster, "n1").length;
     cluster.moves.length = 0;

@@ -1,9 +1,9 @@
 /** Foreign hosts that use an address which no node can hold, because its Service has no endpoints. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { findCondition } from "../../../lib/model/conditions.ts";
+import { ADDRESS, allViolations, setTrafficPolicy, settledCluster } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { endpointsOn, SERVICE, virtualIP } from "../world/objects.ts";
-import { ADDRESS, allViolations, settledCluster } from "./fixtures.ts";
 
 const HOST = "02:aa:00:00:00:01";
 const NEW = "10.0.0.101";
@@ -22,8 +22,6 @@ const conditionOf = (cluster: Cluster, address: string, type = "Conflict"): stri
   const condition = findCondition(cluster.api.vips.get(address)?.conditions ?? [], type);
   return condition === undefined ? "" : `${condition.status} ${condition.reason}`;
 };
-const announcers = (cluster: Cluster, address: string): readonly string[] =>
-  [...cluster.network.workers].filter((worker) => worker.isAnnouncing(address)).map((worker) => worker.node);
 
 describe("before the first use", () => {
   let cluster: Cluster;
@@ -75,12 +73,12 @@ describe("after a period without endpoints", () => {
     scale(cluster, cluster.names);
     for (let at = 0; at < 60; at++) {
       cluster.run(1_000);
-      expect(announcers(cluster, ADDRESS)).toEqual([]);
+      expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
     }
     expect([cluster.holder(ADDRESS), conditionOf(cluster, ADDRESS)]).toEqual(["", "True ForeignHost"]);
     cluster.network.foreignHosts.clear();
     cluster.run(62_000);
-    expect([announcers(cluster, ADDRESS), conditionOf(cluster, ADDRESS)]).toEqual([
+    expect([cluster.invariants.announcingNodes(ADDRESS), conditionOf(cluster, ADDRESS)]).toEqual([
       [cluster.holder(ADDRESS)],
       "False NoConflict",
     ]);
@@ -105,29 +103,27 @@ describe("after a period without endpoints", () => {
     cluster.run(idleMs);
     scale(cluster, cluster.names);
     cluster.run(withinMs);
-    expect(announcers(cluster, ADDRESS)).toEqual([holder]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([holder]);
     cluster.run(10_000);
     expect([cluster.moves.filter((move) => move.epoch > 1), allViolations(cluster)]).toEqual([[], []]);
   });
 
   test("with policy Local, the address follows a pod to another node after one probe", () => {
     const { cluster, holder, others } = settledCluster();
-    const vip = cluster.api.vips.get(ADDRESS);
-    if (vip === undefined) throw new Error("there is no such address");
-    cluster.api.putVip({ ...vip, services: vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" })) });
+    setTrafficPolicy(cluster, "Local");
     scale(cluster, [holder]);
     cluster.run(1_000);
     scale(cluster, []);
     cluster.run(20_000);
     scale(cluster, others.slice(0, 1));
     cluster.run(700);
-    expect(announcers(cluster, ADDRESS)).toEqual(others.slice(0, 1));
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual(others.slice(0, 1));
     cluster.run(5_000);
     expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a holder that probes hundreds of addresses in turn is not declared failed", () => {
-    const cluster = new Cluster({ seed: 5, nodes: 3, addresses: 400, hosts: false });
+    const cluster = new Cluster({ nodes: 3, addresses: 400, hosts: false });
     cluster.run(15_000);
     cluster.moves.length = 0;
     scale(cluster, []);
@@ -142,7 +138,7 @@ test("an address is withdrawn while the only pod restarts, and then announced by
   const { cluster, holder } = settledCluster();
   scale(cluster, []);
   cluster.run(1_000);
-  expect(announcers(cluster, ADDRESS)).toEqual([]);
+  expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([]);
   cluster.run(5_000);
   scale(cluster, [holder]);
   cluster.run(1_000);

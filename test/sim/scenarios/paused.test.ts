@@ -1,11 +1,12 @@
 /** A paused machine resumes without the API server. Its clocks show no gap, and all its state is stale. */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
-import { injectFault } from "../random/faults.ts";
+import { IS_FULL } from "../../scale.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
-const SEEDS = [4, 6, 7];
+const SEEDS = firstSeeds(IS_FULL ? 7 : 1);
 
 describe("the holder died and was replaced while a standby node was paused", () => {
   test.each(SEEDS)(
@@ -17,17 +18,16 @@ describe("the holder died and was replaced while a standby node was paused", () 
       cluster.run(5_000);
       injectFault(cluster, "power", holder, FOR_LONG_MS);
       cluster.run(15_000);
-      const taker = cluster.holder(ADDRESS);
-      expect([holder, first]).not.toContain(taker);
+      const newHolder = cluster.holder(ADDRESS);
+      expect([holder, first]).not.toContain(newHolder);
       cluster.setApiReachable(first, false);
       cluster.resume(first);
       cluster.run(5_000);
-      // Regression: it once took over from the dead holder and announced until the new holder's second round.
       expect(cluster.invariants.longestOverlapMs).toBe(0);
-      expect(cluster.moves.map(({ node }) => node)).toEqual([taker]);
+      expect(cluster.moves.map(({ node }) => node)).toEqual([newHolder]);
       cluster.setApiReachable(first, true);
       cluster.run(20_000);
-      expect(cluster.holder(ADDRESS)).toBe(taker);
+      expect(cluster.holder(ADDRESS)).toBe(newHolder);
       expect(allViolations(cluster)).toEqual([]);
     },
   );
@@ -37,19 +37,19 @@ describe("a paused holder was replaced, and the new holder's process has changed
   test.each(["crash-and-restart", "rolling-update"] as const)(
     "%s: the once-a-second probe finds the resumed node, which withdraws",
     (fault) => {
-      for (const seed of [1, 2, 3, 4, 5]) {
+      for (const seed of firstSeeds(5)) {
         const { cluster, holder } = settledCluster({ seed });
         cluster.pause(holder);
         cluster.run(5_000);
-        const taker = cluster.holder(ADDRESS) ?? "";
-        injectFault(cluster, fault, taker, 0);
+        const newHolder = cluster.holder(ADDRESS) ?? "";
+        injectFault(cluster, fault, newHolder, 0);
         cluster.run(15_000);
         cluster.setApiReachable(holder, false);
         cluster.resume(holder);
         cluster.run(5_000);
         // One probe interval plus a read that times out, with 2 % clock drift.
         expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(1_230);
-        expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([taker]);
+        expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([newHolder]);
         cluster.setApiReachable(holder, true);
         cluster.run(20_000);
         expect(allViolations(cluster)).toEqual([]);
@@ -59,7 +59,7 @@ describe("a paused holder was replaced, and the new holder's process has changed
 });
 
 test("if a frozen holder resumes during a short API outage and neither node is confirmed in time, one of them continues", () => {
-  const { cluster, holder } = settledCluster({ seed: 62 });
+  const { cluster, holder } = settledCluster();
   const [process] = cluster.processes.get(holder) ?? [];
   cluster.setApiUp(false);
   cluster.run(1_000);
@@ -82,7 +82,7 @@ test("if a frozen holder resumes during a short API outage and neither node is c
 test("a stalled main thread that reads a verdict and the new holder's announcement together takes over nothing", () => {
   // For one of these timings, the verdict comes before the worker fences itself (3 s) and the announcement after.
   for (let beforeMs = 2_700; beforeMs <= 3_100; beforeMs += 50) {
-    const { cluster, holder, others } = settledCluster({ seed: 1 });
+    const { cluster, holder, others } = settledCluster();
     const [first = "", second = ""] = rendezvousOrder(ADDRESS, others);
     const [process] = cluster.processes.get(first) ?? [];
     cluster.setApiUp(false);
@@ -98,7 +98,7 @@ test("a stalled main thread that reads a verdict and the new holder's announceme
 });
 
 test("a machine paused during a main thread stall announces again once the main thread resumes", () => {
-  const { cluster, holder } = settledCluster({ seed: 1, nodes: 1 });
+  const { cluster, holder } = settledCluster({ nodes: 1 });
   const [process] = cluster.processes.get(holder) ?? [];
   process?.stallMainThread();
   cluster.run(4_000);
@@ -151,10 +151,10 @@ test("a paused holder resumes without the API server after its successor's speak
   const { cluster, holder } = settledCluster();
   cluster.pause(holder);
   cluster.run(5_000);
-  const taker = cluster.holder(ADDRESS) ?? "";
-  expect(cachedNodes(cluster)).toEqual([taker]);
+  const newHolder = cluster.holder(ADDRESS) ?? "";
+  expect(cachedNodes(cluster)).toEqual([newHolder]);
   cluster.setApiUp(false);
-  cluster.kill(taker);
+  cluster.kill(newHolder);
   cluster.resume(holder);
   cluster.run(15_000);
   expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([holder]);

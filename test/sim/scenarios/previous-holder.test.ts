@@ -3,11 +3,11 @@
  * only briefly.
  */
 import { expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, firstSeeds, settledCluster } from "../fixtures.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, allViolations, settledCluster } from "./fixtures.ts";
 
-test.each([1, 2, 3, 4, 5])(
+test.each(firstSeeds(5))(
   "without the API server, a holder withdraws when the node that handed over to it long ago takes over (seed %i)",
   (seed) => {
     const { cluster, holder: from } = settledCluster({ seed });

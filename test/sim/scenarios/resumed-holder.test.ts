@@ -1,13 +1,11 @@
 /** A paused holder resumes during an API outage, after the node that replaced it has shut down. */
 import { expect, test } from "@jest/globals";
-import { type Fault, injectFault } from "../random/faults.ts";
+import { IS_FULL } from "../../scale.ts";
+import { type Fault, injectFault } from "../faults.ts";
+import { allViolations, cachedNodes, firstSeeds } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
-import { allViolations, cachedNodes } from "./fixtures.ts";
 
-/**
- * The faults that `make sim` once drew for seed 62, written out because any change to the simulation changes what a
- * seed draws. The pause, the etcd restore with its API outage, and the shutdown cause the failure.
- */
+/** The pause, the etcd restore with its API outage, and the shutdown matter. The other faults set the timing. */
 const FAULTS: readonly (readonly [atMs: number, fault: Fault, node: string, durationMs: number])[] = [
   [12_271, "freeze", "n3", 3_433],
   [15_670, "power", "n1", 1_670],
@@ -19,14 +17,17 @@ const FAULTS: readonly (readonly [atMs: number, fault: Fault, node: string, dura
   [42_348, "cut-off", "n1", 545],
 ];
 
-// The seed decides the timing, and whether the API server is down until the restore. Only some seeds show the failure.
-test.each([2, 4, 7, 12])("clients return to the resumed holder before the API server is back (seed %i)", (seed) => {
-  const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 1, drift: 0.02 });
-  for (const [atMs, fault, node, durationMs] of FAULTS)
-    cluster.timeline.after(atMs, () => injectFault(cluster, fault, node, durationMs));
-  cluster.run(65_000);
-  for (const address of cluster.api.vips.keys())
-    expect(cachedNodes(cluster, address)).toEqual(cluster.invariants.announcingNodes(address));
-  cluster.run(40_000);
-  expect(allViolations(cluster)).toEqual([]);
-});
+// The seed decides the timing, and whether the API server is down until the restore.
+test.each(firstSeeds(IS_FULL ? 12 : 1))(
+  "clients return to the resumed holder before the API server is back (seed %i)",
+  (seed) => {
+    const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 1, drift: 0.02 });
+    for (const [atMs, fault, node, durationMs] of FAULTS)
+      cluster.timeline.after(atMs, () => injectFault(cluster, fault, node, durationMs));
+    cluster.run(65_000);
+    for (const address of cluster.api.vips.keys())
+      expect(cachedNodes(cluster, address)).toEqual(cluster.invariants.announcingNodes(address));
+    cluster.run(40_000);
+    expect(allViolations(cluster)).toEqual([]);
+  },
+);

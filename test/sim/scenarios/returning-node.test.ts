@@ -4,10 +4,10 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import { IGNORES_BROKEN_PATHS, type Mutation } from "../mutation/mutation.ts";
-import { injectFault } from "../random/faults.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
 /** Injects a fault into the holder and returns the function that clears it. */
 type FaultInjector = (cluster: Cluster, node: string) => () => void;
@@ -38,7 +38,7 @@ function withApi(inject: FaultInjector): FaultInjector {
 }
 
 interface Options {
-  readonly seed: number;
+  readonly seed?: number;
   readonly nodes: number;
   readonly mutation?: Mutation;
 }
@@ -59,7 +59,7 @@ function measureGap(inject: FaultInjector, options: Options, afterMs: number): n
   return cluster.invariants.longestGapMs;
 }
 
-const SEEDS = IS_FULL ? [1, 2, 3, 4] : [1];
+const SEEDS = firstSeeds(IS_FULL ? 4 : 1);
 const NODES = IS_FULL ? [3, 4, 6] : [3];
 const EVERY = NODES.flatMap((nodes) => SEEDS.map((seed) => [seed, nodes] as const));
 
@@ -82,7 +82,7 @@ describe.each([
 });
 
 test("one of two nodes that was briefly unplugged, losing API access too, replaces the new holder within 500 ms", () => {
-  expect(measureGap(withApi(CABLE), { seed: 1, nodes: 2 }, 4_500)).toBeLessThan(500);
+  expect(measureGap(withApi(CABLE), { nodes: 2 }, 4_500)).toBeLessThan(500);
 });
 
 test("a node that returns five seconds after a power loss does not reclaim its addresses", () => {

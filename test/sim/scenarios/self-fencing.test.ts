@@ -3,9 +3,9 @@
  * input it must not trust.
  */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, runUntil, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, runUntil, settledCluster } from "./fixtures.ts";
 
 /** More frames than a socket buffer holds. */
 const FLOOD = 300;

@@ -5,9 +5,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
-import { injectFault } from "../random/faults.ts";
-import type { Cluster } from "../world/cluster.ts";
-import { nodeObject } from "../world/objects.ts";
+import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
   allViolations,
@@ -18,7 +16,9 @@ import {
   heldBy,
   runUntil,
   settledCluster,
-} from "./fixtures.ts";
+} from "../fixtures.ts";
+import type { Cluster } from "../world/cluster.ts";
+import { nodeObject } from "../world/objects.ts";
 
 /** Writing this many records, 32 at a time, takes longer than a process has to exit. */
 const SLOW_RECORDS = 300;
@@ -27,7 +27,7 @@ const MULTIPLE_BATCHES = 250;
 
 /** One node holds every address and shuts down. Its successors may see that up to 100 ms late. */
 function shutDownWithManyAddresses({ addresses, slowMs }: { addresses: number; slowMs: number }): Cluster {
-  const cluster = clusterWithOneHolder({ seed: 7, watchLagMsMax: 100, addresses });
+  const cluster = clusterWithOneHolder({ watchLagMsMax: 100, addresses });
   cluster.api.slowMs = slowMs;
   injectFault(cluster, "sigterm", "n1", FOR_LONG_MS);
   return cluster;
@@ -128,7 +128,8 @@ describe("a node shuts down", () => {
   });
 });
 
-test.each([3, 20, 36])(
+// A reply is in flight at that moment in about one seed in ten.
+test.each(firstSeeds(IS_FULL ? 40 : 1))(
   "a successor ignores a reply in flight from the node that shuts down, although API calls take two seconds (seed %i)",
   (seed) => {
     const { cluster, holder } = settledCluster({ seed });
@@ -171,7 +172,7 @@ longTest.each(firstSeeds(20))(
 function shutDownWithDeadSuccessor(seed: number) {
   const { cluster, holder, others } = settledCluster({ seed, nodes: 2 });
   const [other = ""] = others;
-  const pod = cluster.processes.get(other)?.[0]?.instance.split("/")[0];
+  const pod = cluster.podOf(other);
   cluster.kill(other);
   cluster.run(500);
   injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
@@ -179,7 +180,7 @@ function shutDownWithDeadSuccessor(seed: number) {
 }
 
 describe("the only successor is not running", () => {
-  test.each([1, 2, 3, 4, 5])(
+  test.each(firstSeeds(5))(
     "the node that shuts down takes the address back and keeps it until the successor's Lease expires (seed %i)",
     (seed) => {
       const { cluster, holder } = shutDownWithDeadSuccessor(seed);
@@ -195,7 +196,7 @@ describe("the only successor is not running", () => {
     },
   );
 
-  test.each([1, 2, 3, 4, 5])("the successor's next process takes over as soon as it starts (seed %i)", (seed) => {
+  test.each(firstSeeds(5))("the successor's next process takes over as soon as it starts (seed %i)", (seed) => {
     const { cluster, holder, other, pod } = shutDownWithDeadSuccessor(seed);
     cluster.run(3_000);
     cluster.start(other, pod);

@@ -1,19 +1,23 @@
 /** A verdict that a speaker is unresponsive must not affect addresses that the speaker gets afterwards. */
 import { describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import {
+  allViolations,
+  clusterWithOneHolder,
+  FOR_LONG_MS,
+  firstSeeds,
+  setTrafficPolicy,
+  settledCluster,
+} from "../fixtures.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
-import { allViolations, clusterWithOneHolder, FOR_LONG_MS, settledCluster } from "./fixtures.ts";
 
 describe("a speaker that was found unresponsive keeps the addresses that it gets later", () => {
-  test.each([1, 2, 3, 4])(
+  test.each(firstSeeds(4))(
     "after its endpoints are removed and restored (externalTrafficPolicy Local), seed %i",
     (seed) => {
       const { cluster, holder } = settledCluster({ seed, nodes: 4, addresses: 8 });
-      for (const vip of cluster.api.vips.values()) {
-        const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: "Local" as const }));
-        cluster.api.putVip({ ...vip, services });
-      }
+      setTrafficPolicy(cluster, "Local");
       const [back = "", ...rest] = cluster.names.filter((name) => name !== holder);
       cluster.run(500);
       cluster.api.putEndpoints(SERVICE, endpointsOn([holder, ...rest]));
@@ -28,7 +32,7 @@ describe("a speaker that was found unresponsive keeps the addresses that it gets
   );
 
   test("when one of two addresses returns under a new record and is not probed in its first second", () => {
-    const cluster = clusterWithOneHolder({ seed: 1, addresses: 2 });
+    const cluster = clusterWithOneHolder({ addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
     // Only n1 can hold the other address, so the verdict stays in force.
@@ -48,7 +52,7 @@ describe("a speaker that was found unresponsive keeps the addresses that it gets
 
 describe("a speaker that stalls and replies again within its two-second grace period keeps its addresses", () => {
   longTest.each([900, 1_800])("after %i ms, among eight nodes of which most probe only after an alarm", (stoppedMs) => {
-    for (const seed of [1, 2, 3, 4]) {
+    for (const seed of firstSeeds(4)) {
       const { cluster, holder } = settledCluster({ seed, nodes: 8, addresses: 4 });
       injectFault(cluster, "freeze", holder, stoppedMs);
       cluster.run(8_000);
@@ -58,7 +62,7 @@ describe("a speaker that stalls and replies again within its two-second grace pe
   });
 
   test("when it is given another address just before it resumes", () => {
-    const cluster = clusterWithOneHolder({ seed: 1, addresses: 2 });
+    const cluster = clusterWithOneHolder({ addresses: 2 });
     const [vip, other] = [...cluster.api.vips.values()];
     if (vip?.holder === undefined || other === undefined) throw new Error("an address is missing");
     // The address is not probed in the first second of the new record.
@@ -73,7 +77,7 @@ describe("a speaker that stalls and replies again within its two-second grace pe
   });
 
   test("when another node is unplugged as it resumes", () => {
-    const cluster = clusterWithOneHolder({ seed: 1, addresses: 2 });
+    const cluster = clusterWithOneHolder({ addresses: 2 });
     for (const { address } of cluster.api.vips.values()) cluster.network.unanswered.add(`n1 ${address}`);
     cluster.run(1_000);
     injectFault(cluster, "unplug", "n2", 500);
@@ -85,12 +89,12 @@ describe("a speaker that stalls and replies again within its two-second grace pe
   });
 });
 
-test.each([1, 2, 3])(
+test.each(firstSeeds(3))(
   "if one address is unresponsive and the node then dies, its other addresses are taken over at once (seed %i)",
   (seed) => {
     const cluster = clusterWithOneHolder({ seed, addresses: 4 });
-    const [silent = "", ...others] = cluster.api.vips.keys();
-    cluster.network.unanswered.add(`n1 ${silent}`);
+    const [unresponsive = "", ...others] = cluster.api.vips.keys();
+    cluster.network.unanswered.add(`n1 ${unresponsive}`);
     cluster.run(700);
     injectFault(cluster, "power", "n1", FOR_LONG_MS);
     cluster.run(15_000);

@@ -2,8 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
 import { longTest } from "../../long-test.ts";
-import { injectFault } from "../random/faults.ts";
-import type { Cluster } from "../world/cluster.ts";
+import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
   allViolations,
@@ -12,7 +11,8 @@ import {
   firstSeeds,
   heldBy,
   settledCluster,
-} from "./fixtures.ts";
+} from "../fixtures.ts";
+import type { Cluster } from "../world/cluster.ts";
 
 /** The other nodes, in the order in which they take over ADDRESS. */
 function successorsOf(cluster: Cluster, holder: string): readonly string[] {
@@ -59,26 +59,26 @@ test("if the failed holder announces between the new holder's rounds, a third no
   expect(allViolations(cluster)).toEqual([]);
 });
 
-test.each([1, 2, 3, 5, 6])(
+test.each(firstSeeds(6))(
   "a node without API access that took over an address recorded for another withdraws within a second of seeing it (seed %i)",
   (seed) => {
     const { cluster, holder } = settledCluster({ seed });
     const { network } = cluster;
-    const [newHolder = "", named = ""] = successorsOf(cluster, holder);
+    const [newHolder = "", recorded = ""] = successorsOf(cluster, holder);
     cluster.setApiReachable(newHolder, false);
     cluster.run(13_000);
-    network.mute.add(named);
+    network.mute.add(recorded);
     cluster.run(2_000);
     cluster.unplug(holder);
     cluster.run(400);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([named, newHolder].sort());
-    expect(cluster.holder(ADDRESS)).toBe(named);
-    network.mute.delete(named);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([recorded, newHolder].sort());
+    expect(cluster.holder(ADDRESS)).toBe(recorded);
+    network.mute.delete(recorded);
     cluster.run(400);
     // Both nodes announce their addresses to the returning node, which restarts their rounds.
     cluster.plug(holder);
     cluster.run(2_000);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([named]);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([recorded]);
     expect(allViolations(cluster)).toEqual([]);
   },
 );

@@ -4,10 +4,10 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, moveReasons, settledCluster } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, expectNoViolations, moveReasons, settledCluster } from "./fixtures.ts";
 
 function label(cluster: Cluster, nodes: readonly string[], changes: Partial<NodeObjectInfo> = {}): void {
   for (const node of nodes) cluster.api.putNode(node, nodeObject({ excluded: true, ...changes }));
@@ -15,7 +15,7 @@ function label(cluster: Cluster, nodes: readonly string[], changes: Partial<Node
 
 /** Every node has the label. */
 function controlPlanes(nodes: number): Cluster {
-  const cluster = new Cluster({ seed: 5, nodes, addresses: 4 });
+  const cluster = new Cluster({ nodes, addresses: 4 });
   label(cluster, cluster.names);
   cluster.run(6_000);
   return cluster;
@@ -25,16 +25,16 @@ describe("every node has the label", () => {
   test.each([1, 3])("every address is announced (nodes: %i)", (nodes) => {
     const cluster = controlPlanes(nodes);
     expect([...cluster.api.vips.values()].filter((vip) => (vip.holder?.node ?? "") === "")).toEqual([]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("another node takes over as usual when the holder dies", () => {
     const cluster = controlPlanes(3);
     cluster.invariants.resetGaps();
-    injectFault(cluster, "power", cluster.holder(ADDRESS) ?? "", 1_000_000);
+    injectFault(cluster, "power", cluster.holder(ADDRESS) ?? "", FOR_LONG_MS);
     cluster.run(5_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a node that loses the label for only ten seconds at a time gets nothing", () => {
@@ -48,18 +48,18 @@ describe("every node has the label", () => {
       cluster.run(10_000);
     }
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("nothing moves when all nodes get the label at once", () => {
-    const { cluster } = settledCluster(5);
+    const { cluster } = settledCluster({ addresses: 5 });
     label(cluster, cluster.names);
     cluster.run(10_000);
     const moves = cluster.moves.length;
     cluster.run(120_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -79,7 +79,7 @@ describe("some nodes have the label", () => {
     expect(moveReasons(cluster, before)).toEqual(["hand-over-not-candidate"]);
     expect(cluster.holder(ADDRESS)).toBe(free);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a labelled node takes over from the last unlabelled one within 500 ms, and hands back 30 s after it returns", () => {
@@ -100,7 +100,7 @@ describe("some nodes have the label", () => {
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(moveReasons(cluster, before)).toEqual(["holder-unreachable", "hand-over-preferred"]);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a node fault on the only unlabelled node moves nothing to the labelled ones", () => {
@@ -110,18 +110,18 @@ describe("some nodes have the label", () => {
     const moves = cluster.moves.length;
     cluster.run(60_000);
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("the only unlabelled node hands over to a labelled one without a gap when it shuts down", () => {
     const { cluster, holder, others } = settledCluster();
     label(cluster, others);
     cluster.run(1_000);
-    injectFault(cluster, "sigterm", holder, 1_000_000);
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
     cluster.run(5_000);
     expect(others).toContain(cluster.holder(ADDRESS));
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a rolling update of a labelled holder moves nothing", () => {
@@ -130,6 +130,6 @@ describe("some nodes have the label", () => {
     injectFault(cluster, "rolling-update", cluster.holder(ADDRESS) ?? "", 0);
     cluster.run(20_000);
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });

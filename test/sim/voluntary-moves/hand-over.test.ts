@@ -1,6 +1,6 @@
 /** A holder that is no longer eligible hands its addresses over, whatever happens to the successor. */
 import { describe, expect, test } from "@jest/globals";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
   allViolations,
@@ -10,7 +10,7 @@ import {
   setTrafficPolicy,
   settledCluster,
   vipOf,
-} from "../scenarios/fixtures.ts";
+} from "../fixtures.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 
 describe("a hand-over leaves no gap", () => {

@@ -1,26 +1,22 @@
 /** Moves that the user requests: moving an address to another node, and draining a node of its addresses. */
 import { describe, expect, test } from "@jest/globals";
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, EDGE, moveReasons, preferEdgeNodes, settledCluster, vipOf } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
-import { ADDRESS, expectNoViolations, moveReasons, settledCluster } from "./fixtures.ts";
 
 /** Sets the annotation that `kubectl berth move` writes. */
 function requestMove(cluster: Cluster, node: string, epoch?: number): void {
-  const vip = cluster.api.vips.get(ADDRESS);
-  if (vip === undefined) throw new Error("no VirtualIP");
-  const wish = `${node}/${epoch ?? vip.holder?.epoch}`;
-  cluster.api.putVip({ ...vip, meta: { ...vip.meta, annotations: { [MOVE_TO_ANNOTATION]: wish } } });
+  const vip = vipOf(cluster);
+  const request = `${node}/${epoch ?? vip.holder.epoch}`;
+  cluster.api.putVip({ ...vip, meta: { ...vip.meta, annotations: { [MOVE_TO_ANNOTATION]: request } } });
 }
 
-const prefer = (cluster: Cluster, node: string): void => {
-  const vip = cluster.api.vips.get(ADDRESS);
-  if (vip === undefined) throw new Error("no VirtualIP");
-  const preferred = [{ weight: 10, selector: { matchLabels: { best: "yes" }, matchExpressions: [] } }];
-  cluster.api.putNode(node, nodeObject({ labels: { best: "yes" } }));
-  cluster.api.putVip({ ...vip, l2: { ...vip.l2, preferred } });
-};
+function prefer(cluster: Cluster, node: string): void {
+  cluster.api.putNode(node, nodeObject({ labels: EDGE }));
+  preferEdgeNodes(cluster);
+}
 
 describe("a requested move", () => {
   test("happens at once without a gap, and lasts although the pool prefers the previous holder", () => {
@@ -35,7 +31,7 @@ describe("a requested move", () => {
     cluster.run(120_000);
     expect(moveReasons(cluster, before)).toEqual(["hand-over-asked"]);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("gives way to the pool's preference when the target's speaker crashes", () => {
@@ -48,7 +44,7 @@ describe("a requested move", () => {
     injectFault(cluster, "crash", to, 500);
     cluster.run(60_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("no longer applies after the target node dies and the next candidate takes over", () => {
@@ -61,7 +57,7 @@ describe("a requested move", () => {
     cluster.run(90_000);
     expect(cluster.holder(ADDRESS)).not.toBe(to);
     expect(moveReasons(cluster, before)).toEqual(["holder-unreachable"]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([
@@ -96,13 +92,13 @@ describe("a requested move", () => {
     requestMove(cluster, node === "n1" && holder === "n1" ? (others[0] ?? "") : node, epoch);
     cluster.run(60_000);
     expect(moveReasons(cluster, before)).toEqual([]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
 describe("a drained node", () => {
   test("hands over at once without a gap, and gets nothing back even after a restart", () => {
-    const { cluster, holder } = settledCluster(6);
+    const { cluster, holder } = settledCluster({ addresses: 6 });
     const before = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ drained: true }));
     cluster.run(1_500);
@@ -111,7 +107,7 @@ describe("a drained node", () => {
     injectFault(cluster, "power", holder, 20_000);
     cluster.run(60_000);
     expect([...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder)).toEqual([]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([true, false])(
@@ -129,7 +125,7 @@ describe("a drained node", () => {
       cluster.run(60_000);
       expect(moveReasons(cluster, before)).toEqual(["hand-over-drained"]);
       expect(cluster.invariants.longestGapMs).toBe(0);
-      expectNoViolations(cluster);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
@@ -170,6 +166,6 @@ describe("a drained node", () => {
     for (const node of others) cluster.api.putNode(node, nodeObject({ outOfService: true }));
     cluster.run(3_000);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });

@@ -1,23 +1,23 @@
 /** Moves caused by a fault of the holder's node: the NetworkUnavailable condition, Cilium's taint, or a lost uplink. */
 import { describe, expect, test } from "@jest/globals";
+import { ADDRESS, allViolations, moveReasons, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { nodeObject, serviceAddress, virtualIP } from "../world/objects.ts";
-import { ADDRESS, expectNoViolations, moveReasons, settledCluster } from "./fixtures.ts";
 
 describe("the holder's Node reports NetworkUnavailable", () => {
   test("nothing moves if it lasts 20 s, as when a network plugin starts", () => {
-    const { cluster, holder } = settledCluster(5);
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     const moves = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ networkUnavailable: true }));
     cluster.run(20_000);
     cluster.api.putNode(holder, nodeObject());
     cluster.run(60_000);
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("the holder hands over after 30 s, and nothing moves back", () => {
-    const { cluster, holder } = settledCluster(5);
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     const before = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ networkUnavailable: true }));
     cluster.run(33_000);
@@ -28,11 +28,11 @@ describe("the holder's Node reports NetworkUnavailable", () => {
     cluster.run(120_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("nothing moves if all Nodes report it within two seconds", () => {
-    const { cluster } = settledCluster(5);
+    const { cluster } = settledCluster({ addresses: 5 });
     const moves = cluster.moves.length;
     for (const name of cluster.names) {
       cluster.api.putNode(name, nodeObject({ networkUnavailable: true }));
@@ -41,13 +41,13 @@ describe("the holder's Node reports NetworkUnavailable", () => {
     cluster.run(60_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
 describe("the holder's network agent is not ready", () => {
   test("the node gets no new address, and keeps its own through a restart of the agent", () => {
-    const { cluster, holder } = settledCluster(5);
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     cluster.api.putNode(holder, nodeObject({ agentNotReady: true }));
     cluster.run(1_000);
     const added = Array.from({ length: 12 }, (_, index) => serviceAddress(20 + index));
@@ -57,18 +57,18 @@ describe("the holder's network agent is not ready", () => {
     cluster.run(60_000);
     expect(added.map((address) => cluster.holder(address))).not.toContain(holder);
     expect(cluster.holder(ADDRESS)).toBe(holder);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("the holder hands over after two minutes", () => {
-    const { cluster, holder } = settledCluster(5);
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     const before = cluster.moves.length;
     cluster.api.putNode(holder, nodeObject({ agentNotReady: true }));
     cluster.run(123_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);
     expect(new Set(moveReasons(cluster, before))).toEqual(new Set(["hand-over-agent-not-ready"]));
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -79,7 +79,7 @@ function setUplink(cluster: Cluster, node: string, lost: readonly string[]): voi
 
 describe("the uplink check", () => {
   test("a holder whose gateway is unresponsive hands over without a gap, and nothing moves back", () => {
-    const { cluster, holder } = settledCluster(5);
+    const { cluster, holder } = settledCluster({ addresses: 5 });
     const before = cluster.moves.length;
     const held = [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === holder).length;
     setUplink(cluster, holder, ["eth0"]);
@@ -91,11 +91,11 @@ describe("the uplink check", () => {
     cluster.run(120_000);
     expect(cluster.moves).toHaveLength(moves);
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("nothing moves when the router itself fails and all nodes notice within two seconds", () => {
-    const { cluster } = settledCluster(5);
+    const { cluster } = settledCluster({ addresses: 5 });
     const moves = cluster.moves.length;
     for (const lost of [["eth0"], []]) {
       for (const name of cluster.names) {
@@ -105,20 +105,20 @@ describe("the uplink check", () => {
       cluster.run(60_000);
     }
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a node without an uplink takes over only if no other node is left", () => {
     const { cluster, holder, others } = settledCluster();
-    const [one = "", two = ""] = others;
-    setUplink(cluster, one, ["eth0"]);
+    const [first = "", second = ""] = others;
+    setUplink(cluster, first, ["eth0"]);
     cluster.run(3_000);
     cluster.unplug(holder);
     cluster.run(1_000);
-    expect(cluster.holder(ADDRESS)).toBe(two);
-    cluster.unplug(two);
+    expect(cluster.holder(ADDRESS)).toBe(second);
+    cluster.unplug(second);
     cluster.run(15_000);
-    expect(cluster.holder(ADDRESS)).toBe(one);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([one]);
+    expect(cluster.holder(ADDRESS)).toBe(first);
+    expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([first]);
   });
 });

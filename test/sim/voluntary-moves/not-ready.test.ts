@@ -4,40 +4,41 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import type { ExternalTrafficPolicy } from "../../../lib/model/virtual-ip.ts";
-import { ADDRESS, allViolations, type Scenario, settledCluster } from "../scenarios/fixtures.ts";
+import {
+  ADDRESS,
+  allViolations,
+  firstSeeds,
+  heldBy,
+  type Scenario,
+  setTrafficPolicy,
+  settledCluster,
+} from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 
-function settledWithPolicy(policy: ExternalTrafficPolicy, seed = 7): Scenario {
-  const begun = settledCluster({ addresses: 5, seed });
-  for (const vip of begun.cluster.api.vips.values()) {
-    const services = vip.services.map((one) => ({ ...one, externalTrafficPolicy: policy }));
-    begun.cluster.api.putVip({ ...vip, services });
-  }
-  begun.cluster.run(500);
-  return begun;
+function settledWithPolicy(policy: ExternalTrafficPolicy, seed = 1): Scenario {
+  const scenario = settledCluster({ addresses: 5, seed });
+  setTrafficPolicy(scenario.cluster, policy);
+  scenario.cluster.run(500);
+  return scenario;
 }
 
 function notReady(cluster: Cluster, nodes: readonly string[]): void {
   for (const node of nodes) cluster.api.putNode(node, nodeObject({ ready: false }));
 }
 
-function heldBy(cluster: Cluster, node: string): number {
-  return [...cluster.api.vips.values()].filter((vip) => vip.holder?.node === node).length;
-}
-
 describe("the holder's Node is not Ready", () => {
-  test.each([1, 2, 3])(
+  test.each(firstSeeds(3))(
     "with policy Local, hands over without a gap before its endpoints are removed (seed %i)",
     (seed) => {
       const { cluster, holder, others } = settledWithPolicy("Local", seed);
-      const held = heldBy(cluster, holder);
+      const held = heldBy(cluster, holder).length;
       notReady(cluster, [holder]);
       cluster.run(250);
       cluster.api.putEndpoints(SERVICE, endpointsOn(others));
       cluster.run(5_000);
       expect(cluster.moves.map(({ reason }) => reason)).toEqual(Array(held).fill("hand-over-node-not-ready"));
-      expect(heldBy(cluster, holder)).toBe(0);
+      expect(heldBy(cluster, holder)).toEqual([]);
       expect(cluster.invariants.longestGapMs).toBe(0);
       expect(allViolations(cluster)).toEqual([]);
     },

@@ -1,12 +1,11 @@
 /** Voluntary moves towards a node that the pool prefers. They must not cause gaps or flapping, or delay a failover. */
 import { describe, expect, test } from "@jest/globals";
 import type { L2Rules } from "../../../lib/model/selector.ts";
-import { injectFault } from "../random/faults.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, EDGE, moveReasons, settledCluster } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
-import { ADDRESS, expectNoViolations, moveReasons, settledCluster } from "./fixtures.ts";
 
-const EDGE = { edge: "yes" };
 const SELECTOR = { matchLabels: EDGE, matchExpressions: [] };
 
 /** Simulates a pool edit, whose L2 settings the controller copies into each VirtualIP. */
@@ -19,16 +18,16 @@ const PREFER_EDGE: Partial<L2Rules> = { preferred: [{ weight: 10, selector: SELE
 
 describe("the pool prefers a node", () => {
   test("new addresses go to the preferred node", () => {
-    const cluster = new Cluster({ seed: 3, nodes: 3, addresses: 10 });
+    const cluster = new Cluster({ nodes: 3, addresses: 10 });
     editPool(cluster, PREFER_EDGE);
     cluster.api.putNode("n2", nodeObject({ labels: EDGE }));
     cluster.run(5_000);
     expect([...cluster.api.vips.values()].map((vip) => vip.holder?.node)).toEqual(Array(10).fill("n2"));
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a new preference hands addresses over after 30 s without a gap, and they stay when the label is removed", () => {
-    const { cluster, others } = settledCluster(20);
+    const { cluster, others } = settledCluster({ addresses: 20 });
     const [preferred = ""] = others;
     const before = cluster.moves.length;
     cluster.api.putNode(preferred, nodeObject({ labels: EDGE }));
@@ -45,12 +44,12 @@ describe("the pool prefers a node", () => {
     cluster.api.putNode(preferred, nodeObject());
     cluster.run(120_000);
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("the larger sum of weights wins", () => {
     const { cluster, others } = settledCluster();
-    const [one = "", two = ""] = others;
+    const [first = "", second = ""] = others;
     const rack = { matchLabels: { rack: "a" }, matchExpressions: [] };
     editPool(cluster, {
       preferred: [
@@ -58,15 +57,15 @@ describe("the pool prefers a node", () => {
         { weight: 5, selector: rack },
       ],
     });
-    cluster.api.putNode(one, nodeObject({ labels: EDGE }));
-    cluster.api.putNode(two, nodeObject({ labels: { ...EDGE, rack: "a" } }));
+    cluster.api.putNode(first, nodeObject({ labels: EDGE }));
+    cluster.api.putNode(second, nodeObject({ labels: { ...EDGE, rack: "a" } }));
     cluster.run(40_000);
-    expect(cluster.holder(ADDRESS)).toBe(two);
-    expectNoViolations(cluster);
+    expect(cluster.holder(ADDRESS)).toBe(second);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("with two pools, only the address of the pool with the preference moves", () => {
-    const { cluster, holder } = settledCluster(2);
+    const { cluster, holder } = settledCluster({ addresses: 2 });
     const other = "10.0.0.101";
     const before = cluster.holder(other);
     const preferred = cluster.names.find((name) => name !== holder && name !== before) ?? "";
@@ -75,15 +74,15 @@ describe("the pool prefers a node", () => {
     cluster.run(60_000);
     expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([preferred]);
     expect(cluster.invariants.announcingNodes(other)).toEqual([before]);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("with two equally preferred nodes, one of them holds the address", () => {
     const { cluster, others } = settledCluster();
-    const [one = "", two = ""] = others;
+    const [first = "", second = ""] = others;
     const rack = { matchLabels: { rack: "a" }, matchExpressions: [] };
-    cluster.api.putNode(one, nodeObject({ labels: EDGE }));
-    cluster.api.putNode(two, nodeObject({ labels: { rack: "a" } }));
+    cluster.api.putNode(first, nodeObject({ labels: EDGE }));
+    cluster.api.putNode(second, nodeObject({ labels: { rack: "a" } }));
     editPool(cluster, {
       preferred: [
         { weight: 10, selector: SELECTOR },
@@ -97,7 +96,7 @@ describe("the pool prefers a node", () => {
     const moves = cluster.moves.length;
     cluster.run(300_000);
     expect(cluster.moves).toHaveLength(moves);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a preferred node that dies is replaced at once, and gets the address back after the back-off", () => {
@@ -120,7 +119,7 @@ describe("the pool prefers a node", () => {
     expect(cluster.holder(ADDRESS)).toBe(preferred);
     expect(cluster.moves.at(-1)?.reason).toBe("hand-over-preferred");
     expect(cluster.invariants.longestGapMs).toBe(0);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a failed hand-over to the preferred node is retried later without any further event", () => {
@@ -139,7 +138,7 @@ describe("the pool prefers a node", () => {
     cluster.run(95_000);
     expect(moveReasons(cluster, before)).toEqual(["hand-over-preferred", "taken-back", "hand-over-preferred"]);
     expect(cluster.holder(ADDRESS)).toBe(preferred);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test.each([
@@ -161,7 +160,7 @@ describe("the pool prefers a node", () => {
       cluster.run(backMs);
       expect(cluster.holder(ADDRESS)).toBe(preferred);
       expect(cluster.invariants.longestGapMs).toBe(0);
-      expectNoViolations(cluster);
+      expect(allViolations(cluster)).toEqual([]);
     },
   );
 
@@ -180,7 +179,7 @@ describe("the pool prefers a node", () => {
     cluster.api.putNode(inside, nodeObject({ labels: { ...selected, ...EDGE } }));
     cluster.run(35_000);
     expect(cluster.holder(ADDRESS)).toBe(inside);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 
   test("a node that is preferred for only ten seconds at a time gets nothing", () => {
@@ -231,7 +230,7 @@ describe("the pool prefers a node", () => {
     cluster.heal();
     cluster.run(20_000);
     expect(cluster.holder(ADDRESS)).toBe(preferred);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
   });
 });
 
@@ -248,7 +247,7 @@ describe("a pool without any eligible node", () => {
     expect(cluster.api.vips.get(ADDRESS)?.conditions).toMatchObject([{ type: "Announced", status: "False", reason }]);
     editPool(cluster, l2 ?? {});
     cluster.run(5_000);
-    expectNoViolations(cluster);
+    expect(allViolations(cluster)).toEqual([]);
     expect(cluster.api.vips.get(ADDRESS)?.conditions).toMatchObject([{ type: "Announced", status: "True" }]);
   });
 
@@ -260,10 +259,10 @@ describe("a pool without any eligible node", () => {
     for (const name of cluster.names) {
       // The new label comes first: with no node selected, the holder would rightly withdraw.
       cluster.api.putNode(name, nodeObject({ labels: EDGE }));
-      for (const one of cluster.names) if (one !== name) cluster.api.putNode(one, nodeObject());
+      for (const other of cluster.names) if (other !== name) cluster.api.putNode(other, nodeObject());
       cluster.run(5_000);
       expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([name]);
-      expectNoViolations(cluster);
+      expect(allViolations(cluster)).toEqual([]);
     }
   });
 });

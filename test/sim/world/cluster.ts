@@ -14,7 +14,8 @@ import { type Clocks, Timeline } from "./timeline.ts";
 import { Transcript } from "./transcript.ts";
 
 export interface ClusterOptions {
-  readonly seed: number;
+  /** Default 1. A test must pass with any seed, so it runs either the default or a range from 1. */
+  readonly seed?: number;
   readonly nodes: number;
   readonly addresses: number;
   readonly latencyMsMax?: number;
@@ -91,7 +92,7 @@ export class Cluster {
   constructor(options: ClusterOptions) {
     this.#options = options;
     this.transcript = options.recordsTranscript === true ? new Transcript() : undefined;
-    this.random = seededRandom(options.seed);
+    this.random = seededRandom(options.seed ?? 1);
     this.names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
     this.network = this.#createSegment(0);
     const all = (options.secondSegmentAddresses ?? 0) > 0 ? [this.network, this.#createSegment(1)] : [this.network];
@@ -192,6 +193,11 @@ export class Cluster {
       process.kill();
       this.#forget(process);
     }
+  }
+
+  /** The pod of the node's speaker, for starting a new container in it. */
+  podOf(node: string): string | undefined {
+    return this.processes.get(node)?.[0]?.instance.split("/")[0];
   }
 
   isUp(node: string): boolean {

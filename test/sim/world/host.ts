@@ -17,8 +17,8 @@ const RETRANS_MS = 1_000;
 const LOCK_MS = 1_000;
 const SOLICITS = 3;
 /** The interval between packets to each address. */
-export const PACKET_MS = 20;
-const TURNS_PER_CHECK = 5;
+const PACKET_MS = 20;
+const PACKETS_PER_CHECK = 5;
 
 type NeighbourState = "incomplete" | "reachable" | "stale" | "delay" | "probe" | "failed";
 
@@ -33,8 +33,8 @@ interface Neighbour {
   timerMs: number;
   requestCount: number;
   /** When the current outage began, and the longest outage since the reset. */
-  outSinceMs: number | undefined;
-  outMsMax: number;
+  outageSinceMs: number | undefined;
+  longestOutageMs: number;
 }
 
 export interface HostOptions {
@@ -51,7 +51,7 @@ export interface HostOptions {
 export class SimHost {
   readonly name: string;
   readonly entries = new Map<string, Neighbour>();
-  #turns = 0;
+  #packets = 0;
   readonly #options: HostOptions;
   readonly #timeline: Timeline;
   readonly #network: SimNetwork;
@@ -62,7 +62,7 @@ export class SimHost {
     this.#timeline = timeline;
     this.#network = network;
     network.hosts.add(this);
-    timeline.afterQuiet(PACKET_MS, () => this.#turn());
+    timeline.afterQuiet(PACKET_MS, () => this.#sendPackets());
   }
 
   /** The MAC that packets are sent to, or "" if there is none. */
@@ -78,16 +78,16 @@ export class SimHost {
 
   resetOutages(): void {
     for (const entry of this.entries.values()) {
-      entry.outSinceMs = undefined;
-      entry.outMsMax = 0;
+      entry.outageSinceMs = undefined;
+      entry.longestOutageMs = 0;
     }
   }
 
   /** The longest time since the reset that packets to any address got no response. */
   get longestOutageMs(): number {
     const { now } = this.#timeline;
-    const all = [...this.entries.values()].map(({ outSinceMs, outMsMax }) =>
-      Math.max(outMsMax, outSinceMs === undefined ? 0 : now - outSinceMs),
+    const all = [...this.entries.values()].map(({ outageSinceMs, longestOutageMs }) =>
+      Math.max(longestOutageMs, outageSinceMs === undefined ? 0 : now - outageSinceMs),
     );
     return Math.max(0, ...all);
   }
@@ -105,21 +105,21 @@ export class SimHost {
     this.#set(entry, mac, "stale");
   }
 
-  #turn(): void {
+  #sendPackets(): void {
     for (const address of this.#options.addresses()) {
       const entry = this.#entry(address);
       this.#age(address, entry);
       this.#send(address, entry);
     }
-    this.#turns += 1;
-    if (this.#turns % TURNS_PER_CHECK === 0) this.#options.onCheck(this);
-    this.#timeline.afterQuiet(PACKET_MS, () => this.#turn());
+    this.#packets += 1;
+    if (this.#packets % PACKETS_PER_CHECK === 0) this.#options.onCheck(this);
+    this.#timeline.afterQuiet(PACKET_MS, () => this.#sendPackets());
   }
 
   #entry(address: string): Neighbour {
     const known = this.entries.get(address);
     if (known !== undefined) return known;
-    const times = { confirmedMs: 0, updatedMs: 0, timerMs: 0, outSinceMs: undefined, outMsMax: 0 };
+    const times = { confirmedMs: 0, updatedMs: 0, timerMs: 0, outageSinceMs: undefined, longestOutageMs: 0 };
     const fresh: Neighbour = { state: "failed", mac: "", requestCount: 0, ...times };
     this.entries.set(address, fresh);
     return fresh;
@@ -160,7 +160,7 @@ export class SimHost {
     const node = mac === "" ? undefined : this.#options.nodeOf(mac);
     const gotResponse = node !== undefined && this.#network.forwards(node, this.name);
     if (gotResponse && this.#options.confirms) entry.confirmedMs = now;
-    this.#count(entry, gotResponse);
+    this.#trackOutage(entry, gotResponse);
   }
 
   #sendRequest(address: string, entry: Neighbour, state: "incomplete" | "probe"): void {
@@ -193,12 +193,12 @@ export class SimHost {
     entry.requestCount = 0;
   }
 
-  #count(entry: Neighbour, gotResponse: boolean): void {
+  #trackOutage(entry: Neighbour, gotResponse: boolean): void {
     const { now } = this.#timeline;
-    if (!gotResponse) entry.outSinceMs ??= now;
-    else if (entry.outSinceMs !== undefined) {
-      entry.outMsMax = Math.max(entry.outMsMax, now - entry.outSinceMs);
-      entry.outSinceMs = undefined;
+    if (!gotResponse) entry.outageSinceMs ??= now;
+    else if (entry.outageSinceMs !== undefined) {
+      entry.longestOutageMs = Math.max(entry.longestOutageMs, now - entry.outageSinceMs);
+      entry.outageSinceMs = undefined;
     }
   }
 }

@@ -9,7 +9,7 @@ import type { Transcript } from "./transcript.ts";
 import type { SimWorker } from "./worker.ts";
 
 /** The router's host name on the segment. */
-export const ROUTER = "router";
+const ROUTER = "router";
 
 /** One L2 segment. Every node has an interface on it. */
 export class SimNetwork {
@@ -57,7 +57,7 @@ export class SimNetwork {
   readonly #transcript: Transcript | undefined;
   readonly #timeline: Timeline;
   readonly #random: () => number;
-  readonly #onViolation: (what: string) => void;
+  readonly #onViolation: (message: string) => void;
   readonly #gateway;
   readonly #macs: ReadonlyMap<string, string>;
   readonly #nodeOfMac: ReadonlyMap<string, string>;
@@ -69,7 +69,7 @@ export class SimNetwork {
     transcript: Transcript | undefined,
     timeline: Timeline,
     random: () => number,
-    onViolation: (what: string) => void,
+    onViolation: (message: string) => void,
   ) {
     const { segment, nodes, off } = options;
     this.segment = segment;
@@ -105,8 +105,8 @@ export class SimNetwork {
     return this.#macs.get(node) ?? "";
   }
 
-  #note(node: string, what: string, address: string, to = "all"): void {
-    this.#transcript?.append(this.#timeline.now, this.interface, node, what, address, to);
+  #transcribe(node: string, action: string, address: string, to = "all"): void {
+    this.#transcript?.append(this.#timeline.now, this.interface, node, action, address, to);
   }
 
   /** Clears all faults except unplugged cables, because the nodes must be notified of those. */
@@ -157,7 +157,7 @@ export class SimNetwork {
 
   /** Broadcasts a node's gratuitous ARP or unsolicited NA. */
   announce(from: string, address: string, form: AnnouncementForm): void {
-    this.#note(from, `announces-${form}`, address);
+    this.#transcribe(from, `announces-${form}`, address);
     const mac = this.#mac(from);
     this.suppressing?.set(address, mac);
     for (const worker of this.workers) {
@@ -172,7 +172,7 @@ export class SimNetwork {
    * kernels do not.
    */
   probe(from: string, address: string, arrive: (mac: string) => void, to = ""): void {
-    this.#note(from, "probes", address, to);
+    this.#transcribe(from, "probes", address, to);
     if (to === "" && this.#suppress(from, address, arrive)) return;
     this.#requestForeignHost(from, address, to, arrive);
     const requester = { probeBy: this.#mac(from) };
@@ -213,7 +213,7 @@ export class SimNetwork {
   /** Sends a probe from the failure detector. */
   sendDetectorProbe(from: string, probe: DetectorProbe, arrive: (mac: string) => void): void {
     const { address, mac } = probe;
-    this.#note(from, "asks", address, mac);
+    this.#transcribe(from, "asks", address, mac);
     if (mac === "" && this.#suppress(from, address, arrive)) return;
     if (address === this.#gateway.address4) {
       if (!this.hasGateway) return;
@@ -250,7 +250,7 @@ export class SimNetwork {
   ): void {
     const { node } = worker;
     const reply = (): void => {
-      this.#note(node, "answers", address, from);
+      this.#transcribe(node, "answers", address, from);
       this.#checkSender(worker, address);
       this.#deliver(node, from, () => arrive(this.#mac(node)), lateMs);
     };

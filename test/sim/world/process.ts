@@ -1,5 +1,5 @@
 /** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
-import type { Random } from "../../../lib/runtime/random.ts";
+import { type Random, randomSeed } from "../../../lib/runtime/random.ts";
 import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inputs.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
@@ -44,10 +44,7 @@ export class SimProcess {
   dead = false;
   /** The process is stopped, or its machine is paused. */
   frozen = false;
-  /**
-   * If true, input that queued up during a stop is read one item per millisecond. The default reads it all in one step,
-   * which existing seeds rely on. 1,482 random runs with this set found nothing new.
-   */
+  /** If true, input that queued up during a stop is read one item per millisecond, rather than all in one step. */
   resumesGradually = false;
   /** Whether only the main thread is stopped, or the worker too. */
   #stopped: "nothing" | "main" | "all" = "nothing";
@@ -78,7 +75,7 @@ export class SimProcess {
       ...{ node, timeline, random, networks, mutation, onViolation },
       post: (message) => this.runOrDefer(() => this.#onWorker(message)),
     });
-    this.#heartbeat = new SimHeartbeat({ node, instance, seed: this.#seed() }, api, timeline, {
+    this.#heartbeat = new SimHeartbeat({ node, instance, seed: randomSeed(random) }, api, timeline, {
       isRunning: () => !this.dead && !this.frozen,
       runOrDefer: (run) => this.runOrDefer(run),
       onEffect: (effect) => this.#onHeartbeatEvent(effect),
@@ -96,10 +93,6 @@ export class SimProcess {
     if (byInterface.size > 0) this.post({ type: "gateways", byInterface });
     this.#informers.input({ type: "start" });
     this.#sendAlive();
-  }
-
-  #seed(): number {
-    return Math.floor(this.#options.random() * 2 ** 32);
   }
 
   /** Signals to the worker once a second that the main thread is alive, as the real frame port does. */

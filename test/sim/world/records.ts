@@ -8,14 +8,14 @@ type ConditionEffect = Extract<SpeakerEffect, { type: "condition" }>;
 
 /** Server-side apply of one type of condition; the others stay. */
 export function postCondition(api: SimApi, by: string, { condition: desired, name, uid }: ConditionEffect): void {
-  const act = (): void => {
+  const operation = (): void => {
     const vip = api.vips.get(name);
     if (vip === undefined || vip.meta.uid !== uid) return;
     const others = vip.conditions.filter((existing) => existing.type !== desired.type);
     const condition = { ...desired, lastTransitionTime: "", observedGeneration: undefined };
     api.putVip({ ...vip, conditions: [...others, condition] });
   };
-  api.call(by, act, () => {});
+  api.call(by, operation, () => {});
 }
 
 /**
@@ -43,9 +43,9 @@ export class SimRecords {
     this.#runOrDefer = runOrDefer;
   }
 
-  call<T>(act: () => T, reply: (result: T | undefined) => void): void {
+  call<T>(operation: () => T, reply: (result: T | undefined) => void): void {
     this.#waiting.push(() =>
-      this.#api.call(this.#node, act, (result) =>
+      this.#api.call(this.#node, operation, (result) =>
         this.#runOrDefer(() => {
           this.#inFlight -= 1;
           reply(result);

@@ -26,8 +26,6 @@ export interface Clocks {
   wallJumpMs: number;
 }
 
-export const TRUE_CLOCKS: Clocks = { rate: 1, offsetMs: 0, wallJumpMs: 0 };
-
 /** The wall clocks of the simulation start on 2026-01-01. */
 const EPOCH_MS = Date.UTC(2026, 0, 1);
 
@@ -37,7 +35,7 @@ export class MachineTime implements Time {
   readonly #clocks: Clocks;
   #missedMs = 0;
 
-  constructor(timeline: Time, clocks: Clocks = TRUE_CLOCKS) {
+  constructor(timeline: Time, clocks: Clocks) {
     this.#timeline = timeline;
     this.#clocks = clocks;
   }

@@ -60,8 +60,8 @@ export class SimWorker {
     this.#options = options;
     this.node = options.node;
     this.#fence = createFence(options.timeline.now);
-    const onReply = (on: string, address: string, mac: string, toQuestion: boolean): void =>
-      this.#receive({ type: "reply", iface: on, address, mac, isDetectorReply: toQuestion });
+    const onReply = (iface: string, address: string, mac: string, isDetectorReply: boolean): void =>
+      this.#receive({ type: "reply", iface, address, mac, isDetectorReply });
     this.#detector = new SimDetector({ ...options, onReply });
     this.#sender = new SimSender({ ...options, onReply, isAnnouncing: (address) => this.isAnnouncing(address) });
     for (const network of options.networks.values()) network.workers.add(this);
@@ -133,7 +133,7 @@ export class SimWorker {
     this.#messages.push(message);
     timeline.after(this.#lastAt - timeline.now, () => {
       if (this.#dead || this.#frozen) return;
-      this.#turn();
+      this.#iterate();
       this.#readMessage();
       this.#runTimers();
     });
@@ -162,12 +162,12 @@ export class SimWorker {
 
   #idle(): void {
     if (this.#dead) return;
-    if (!this.#frozen) this.#turn();
+    if (!this.#frozen) this.#iterate();
     this.#options.timeline.afterQuiet(IDLE_MS, () => this.#idle());
   }
 
   /** The real loop would have kept iterating between events, so the fence must not see a stall. */
-  #turn(): void {
+  #iterate(): void {
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
     this.#step({ type: "iteration" });
   }
@@ -206,10 +206,10 @@ export class SimWorker {
     for (const frame of frames) if (frame.type !== "request") this.#onClaim(frame);
     this.#step({ type: "drained", dropped, announced: this.#conflicts.endBacklog() });
     if (!mayReply(this.#fence)) return;
-    const answers = frames.flatMap((frame) =>
+    const replies = frames.flatMap((frame) =>
       frame.type === "reply" ? [{ interface: frame.iface, address: frame.address, mac: frame.mac }] : [],
     );
-    this.#detector.step({ type: "heard", replies: answers, alarms: [] });
+    this.#detector.step({ type: "heard", replies, alarms: [] });
   }
 
   #receive(frame: Frame): void {

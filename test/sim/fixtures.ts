@@ -1,8 +1,8 @@
 /** Converged clusters for scenarios to start from, their common steps, and the checks that end them. */
-import type { ExternalTrafficPolicy, Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { SpeakerInput } from "../../../speaker/layer2/node/state.ts";
-import { Cluster, type ClusterOptions } from "../world/cluster.ts";
-import { nodeObject } from "../world/objects.ts";
+import type { ExternalTrafficPolicy, Holder, VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { SpeakerInput } from "../../speaker/layer2/node/state.ts";
+import { Cluster, type ClusterOptions } from "./world/cluster.ts";
+import { nodeObject } from "./world/objects.ts";
 
 export const ADDRESS = "10.0.0.100";
 /** Longer than any scenario. */
@@ -10,7 +10,7 @@ export const FOR_LONG_MS = 1_000_000;
 /** The labels of the nodes that `preferEdgeNodes` prefers. */
 export const EDGE = { edge: "yes" };
 
-/** The seeds from 1 to `count`. Tests run such a range, never seeds that were picked for their outcome. */
+/** The seeds from 1 to `count`. */
 export function firstSeeds(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index + 1);
 }
@@ -23,7 +23,7 @@ export interface Scenario {
 }
 
 export function settledCluster(options: Partial<ClusterOptions> = {}): Scenario {
-  const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 1, drift: 0.02, ...options });
+  const cluster = new Cluster({ nodes: 3, addresses: 1, drift: 0.02, ...options });
   cluster.run(12_000);
   const holder = cluster.holder(ADDRESS) ?? "";
   cluster.resetOutages();
@@ -90,11 +90,6 @@ export function post(cluster: Cluster, node: string, input: SpeakerInput): void 
   for (const process of cluster.processes.get(node) ?? []) process.post(input);
 }
 
-/** The pod of the node's speaker, for starting a new container in it. */
-export function podOf(cluster: Cluster, node: string): string | undefined {
-  return cluster.processes.get(node)?.[0]?.instance.split("/")[0];
-}
-
 export function setTrafficPolicy(cluster: Cluster, externalTrafficPolicy: ExternalTrafficPolicy): void {
   for (const vip of cluster.api.vips.values()) {
     cluster.api.putVip({ ...vip, services: vip.services.map((service) => ({ ...service, externalTrafficPolicy })) });
@@ -134,4 +129,9 @@ export function measureProbeRate(cluster: Cluster, forMs: number): number {
   };
   cluster.run(forMs);
   return Math.max(...counts.values()) / (forMs / 1_000);
+}
+
+/** The reasons of the moves after the first `since`. */
+export function moveReasons(cluster: Cluster, since = 0): readonly string[] {
+  return cluster.moves.slice(since).map(({ reason }) => reason);
 }

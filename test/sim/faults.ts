@@ -2,8 +2,9 @@
  * The faults that the simulation can inject, and random schedules of them. Each fault starts and ends by itself, and
  * several may overlap.
  */
-import type { Cluster } from "../world/cluster.ts";
-import { stallRepeatedly } from "./stalls.ts";
+
+import { stallRepeatedly } from "./random/stalls.ts";
+import type { Cluster } from "./world/cluster.ts";
 
 export const FAULTS = [
   "crash",
@@ -179,7 +180,7 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
     };
   },
   "crash-and-restart": (cluster, node) => {
-    const pod = cluster.processes.get(node)?.[0]?.instance.split("/")[0];
+    const pod = cluster.podOf(node);
     cluster.kill(node);
     cluster.timeline.after(300, () => {
       if (!cluster.isUp(node)) cluster.start(node, pod);
