@@ -132,9 +132,10 @@ describe("basic scenarios", () => {
     // The successor reads the record, but its announcements never reach the holder.
     for (const process of cluster.processes.get(other) ?? []) process.worker.freeze();
     cluster.api.putNode(holder, nodeObject({ outOfService: true }));
-    cluster.run(1_000);
+    // The holder must be eligible again before the hand-over times out.
+    cluster.run(500);
     cluster.api.putNode(holder, nodeObject());
-    cluster.run(2_000);
+    cluster.run(2_500);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     expect(cluster.moves.at(-1)?.reason).toBe("taken-back");
     expect(cluster.api.vips.get(ADDRESS)?.holder?.epoch).toBe(3);

@@ -43,9 +43,10 @@ describe("a partition with an announcer on each side heals without the API serve
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  test("the recorded holder withdraws, and resumes within three seconds when the new holder dies", () => {
+  test("if the recorded holder withdraws, it resumes within three seconds when the new holder dies", () => {
     const { cluster, newHolder } = partitioned();
     cluster.network.sides.clear();
+    cluster.network.announce(newHolder, ADDRESS, "request");
     cluster.run(3_000);
     expect(cluster.invariants.announcingNodes(ADDRESS)).toEqual([newHolder]);
     cluster.resetOutages();

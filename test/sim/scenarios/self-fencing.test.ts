@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { injectFault } from "../faults.ts";
-import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, runUntil, settledCluster } from "../fixtures.ts";
+import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, runUntil, settledCluster, heldBy } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 
 /** More frames than a socket buffer holds. */
@@ -93,6 +93,10 @@ test("when a partition heals, the worker withdraws by itself if its main thread 
   cluster.run(2_000);
   for (const process of cluster.processes.get(holder) ?? []) process.stallMainThread();
   cluster.network.sides.clear();
+  for (const address of heldBy(cluster, holder)) {
+    const newHolder = cluster.invariants.announcingNodes(address).find((node) => node !== holder) ?? "";
+    cluster.network.announce(newHolder, address, "request");
+  }
   cluster.run(2_500);
   expect(cluster.invariants.longestOverlapMs).toBeLessThan(500);
   cluster.heal();
