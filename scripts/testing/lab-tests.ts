@@ -83,13 +83,16 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "update-older": 590,
   uplink: 120,
   /**
-   * The next four folders test the controller with a crash at every write and with random scenarios, and run the
+   * The next three folders test the controller with a crash at every write and with random scenarios, and run the
    * mutation tests, which put a deliberate bug into the code and expect a test to notice.
    */
   "tests/controller/crash": 80,
-  "tests/controller/mutation": 65,
+  "tests/controller/mutation": 25,
   "tests/controller/random": 65,
-  "tests/sim/mutation": 80,
+  /** Simulated speakers under every short sequence and every pair of faults. */
+  "tests/sim/exhaustive": 250,
+  /** Simulations with thousands of seeds, or hundreds of addresses or nodes. */
+  "tests/sim/long-runs": 200,
   /** VLANs, bonds and IPVS on a User Mode Linux kernel. */
   "tests/guest": 360,
   /** The chart as Helm renders it. */

@@ -26,7 +26,7 @@ export interface Stage {
  * scenario tests miss.
  */
 const SLOW_SIMULATIONS = [
-  "test/sim/{detector,mutation,paths,random,voluntary-moves}/**",
+  "test/sim/{detector,exhaustive,long-runs,mutation,paths,random,voluntary-moves}/**",
   "test/controller/{crash,mutation,random}/**",
 ];
 

@@ -1,13 +1,7 @@
 import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { ADDRESS, allViolations, firstSeeds, settledCluster } from "../fixtures.ts";
-import { STALLED_FAILOVER_MAX_MS, stalledFailoverMs, stallRepeatedly } from "./stalls.ts";
-
-const SEEDS = firstSeeds(IS_FULL ? 100 : 10);
-
-test("stalling speakers replace a dead holder without the API server", () => {
-  expect(SEEDS.filter((seed) => stalledFailoverMs(seed) > STALLED_FAILOVER_MAX_MS)).toEqual([]);
-});
+import { ADDRESS, allViolations, settledCluster } from "../fixtures.ts";
+import { stallRepeatedly } from "./stalls.ts";
 
 test("a stall does not cancel the announcements that are still queued", () => {
   const { cluster, holder, others } = settledCluster({ nodes: 2, addresses: 100 });

@@ -1,6 +1,7 @@
 /** Which peers the speakers report as gone in their Leases. The controller marks the pods of those nodes not ready. */
 import { describe, expect, test } from "@jest/globals";
 import { readGonePeers } from "../../../lib/model/dead-nodes.ts";
+import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import { describeRun, randomRun } from "../random/random-run.ts";
@@ -37,7 +38,7 @@ describe("reports of gone peers", () => {
 });
 
 describe("with markPodsNotReady", () => {
-  const SEEDS = firstSeeds(5);
+  const SEEDS = firstSeeds(IS_FULL ? 5 : 1);
 
   test.each(SEEDS)("a dead node that holds no address is reported within 2 s (seed %i)", (seed) => {
     const { cluster, holder, others } = settledCluster({ seed, probesAllPeers: true });

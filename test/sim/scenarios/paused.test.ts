@@ -1,11 +1,11 @@
 /** A paused machine resumes without the API server. Its clocks show no gap, and all its state is stale. */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
+import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
 import { nodeObject } from "../world/objects.ts";
-import { longTest } from "../../long-test.ts";
 
 const SEEDS = firstSeeds(IS_FULL ? 7 : 1);
 
@@ -59,31 +59,34 @@ describe("a paused holder was replaced, and the new holder's process has changed
   );
 });
 
-longTest("if a frozen holder resumes during a short API outage and neither node is confirmed in time, one of them continues", () => {
-  function run(seed: number): { readonly longestOverlapMs: number; readonly longestGapMs: number } {
-    const { cluster, holder } = settledCluster({ seed });
-    const [process] = cluster.processes.get(holder) ?? [];
-    cluster.setApiUp(false);
-    cluster.run(1_000);
-    process?.freeze();
-    cluster.run(6_000);
-    expect(cluster.invariants.announcingNodes(ADDRESS)).not.toContain(holder);
-    process?.thaw();
-    cluster.run(2_000);
-    cluster.api.slowMs = 2_000;
-    cluster.setApiUp(true);
-    cluster.resetOutages();
-    cluster.run(10_000);
-    expect(allViolations(cluster)).toEqual([]);
-    return cluster.invariants;
-  }
-  // The API server's random latency decides whether both reads time out and both nodes withdraw, so search for that.
-  const bothWithdrew = firstSeeds(200)
-    .values()
-    .map(run)
-    .find(({ longestOverlapMs, longestGapMs }) => longestOverlapMs > 200 && longestGapMs > 0);
-  expect(bothWithdrew?.longestGapMs).toBeLessThan(500);
-});
+longTest(
+  "if a frozen holder resumes during a short API outage and neither node is confirmed in time, one of them continues",
+  () => {
+    function run(seed: number): { readonly longestOverlapMs: number; readonly longestGapMs: number } {
+      const { cluster, holder } = settledCluster({ seed });
+      const [process] = cluster.processes.get(holder) ?? [];
+      cluster.setApiUp(false);
+      cluster.run(1_000);
+      process?.freeze();
+      cluster.run(6_000);
+      expect(cluster.invariants.announcingNodes(ADDRESS)).not.toContain(holder);
+      process?.thaw();
+      cluster.run(2_000);
+      cluster.api.slowMs = 2_000;
+      cluster.setApiUp(true);
+      cluster.resetOutages();
+      cluster.run(10_000);
+      expect(allViolations(cluster)).toEqual([]);
+      return cluster.invariants;
+    }
+    // The API server's random latency decides whether both reads time out and both nodes withdraw, so search for that.
+    const bothWithdrew = firstSeeds(200)
+      .values()
+      .map(run)
+      .find(({ longestOverlapMs, longestGapMs }) => longestOverlapMs > 200 && longestGapMs > 0);
+    expect(bothWithdrew?.longestGapMs).toBeLessThan(500);
+  },
+);
 
 test("a stalled main thread that reads a verdict and the new holder's announcement together takes over nothing", () => {
   // For one of these timings, the verdict comes before the worker fences itself (3 s) and the announcement after.
@@ -129,7 +132,7 @@ test.each(SEEDS)(
   },
 );
 
-test("among 30 nodes, a paused holder that resumes without the API server withdraws within the bound", () => {
+longTest("among 30 nodes, a paused holder that resumes without the API server withdraws within the bound", () => {
   for (const pauseMs of [5_000, 6_500]) {
     const { cluster, holder } = settledCluster({ nodes: 30, hosts: false });
     injectFault(cluster, "pause", holder, pauseMs);

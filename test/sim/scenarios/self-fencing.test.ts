@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { injectFault } from "../faults.ts";
-import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, runUntil, settledCluster, heldBy } from "../fixtures.ts";
+import { ADDRESS, allViolations, beginHandOver, FOR_LONG_MS, heldBy, runUntil, settledCluster } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
 
 /** More frames than a socket buffer holds. */

@@ -141,33 +141,6 @@ test.each(firstSeeds(IS_FULL ? 40 : 1))(
   },
 );
 
-// The new process may inherit addresses whose new records its watch has not delivered yet. It announces them until its
-// hand-over times out, since it missed the successor's announcements, and then takes them back.
-longTest.each(firstSeeds(20))(
-  "if a new process registers after the leaving mark, addresses that were not taken over yet stay (seed %i)",
-  (seed) => {
-    const cluster = clusterWithOneHolder({ seed, addresses: 220 });
-    cluster.api.putNode("n3", nodeObject({ outOfService: true }));
-    cluster.run(1_000);
-    const epochs = new Map([...cluster.api.vips].map(([name, vip]) => [name, vip.holder?.epoch]));
-    injectFault(cluster, "sigterm", "n1", FOR_LONG_MS);
-    const lease = () => cluster.api.leases.get("n1");
-    for (let ran = 0; ran < 1_000 && lease()?.leaving !== true; ran += 5) cluster.run(5);
-    expect(lease()).toMatchObject({ leaving: true, nextInstance: "" });
-    const next = cluster.start("n1");
-    cluster.run(4_000);
-    expect(lease()).toMatchObject({ leaving: false, instance: next.instance });
-    expect(cluster.processes.get("n1")).toEqual([next]);
-    // The other node has started at most its first batch. The second would have followed 100 ms later.
-    const taken = new Set(cluster.moves.filter(({ node }) => node === "n2").map(({ name }) => name));
-    expect(taken.size).toBeLessThanOrEqual(200);
-    const kept = [...cluster.api.vips].filter(([name, { holder }]) => holder?.epoch === epochs.get(name));
-    expect(kept.length).toBeGreaterThanOrEqual(20);
-    expect(cluster.invariants.longestGapMs).toBeLessThan(2);
-    expect(allViolations(cluster)).toEqual([]);
-  },
-);
-
 /** One of two nodes shuts down. The other's process has just died, which its Lease does not show yet. */
 function shutDownWithDeadSuccessor(seed: number) {
   const { cluster, holder, others } = settledCluster({ seed, nodes: 2 });

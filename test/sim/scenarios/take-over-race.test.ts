@@ -2,6 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
 import { longTest } from "../../long-test.ts";
+import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
@@ -83,7 +84,7 @@ test.each(firstSeeds(6))(
   },
 );
 
-test.each(firstSeeds(10))(
+test.each(firstSeeds(IS_FULL ? 10 : 1))(
   "an unrecorded holder withdraws when a node that it cannot reach is recorded (seed %i)",
   (seed) => {
     const { cluster, holder } = settledCluster({ seed, nodes: 5 });
@@ -111,7 +112,7 @@ test("the API server decides between nodes that cannot reach each other and take
   expect(cluster.invariants.violations).toEqual([]);
 });
 
-test.each(firstSeeds(7))(
+test.each(firstSeeds(IS_FULL ? 7 : 1))(
   "each address is taken over once, even if frames are delayed by as much as the verdicts differ in time (seed %i)",
   (seed) => {
     const { cluster, holder } = settledCluster({ seed, nodes: 7, addresses: 28 });

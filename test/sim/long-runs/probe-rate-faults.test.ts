@@ -1,11 +1,11 @@
 /**
  * The probe rate of each node stays within a bound, independent of the number of nodes and addresses, while a node dies
- * or frames are lost. Only the failure detectors run (see detectors.ts). probe-rate.test.ts covers the steady state and
- * startup.
+ * or frames are lost. Only the failure detectors run (see detector/detectors.ts). detector/probe-rate.test.ts covers
+ * the steady state and startup.
  */
 import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { Detectors, type Options } from "./detectors.ts";
+import { Detectors, type Options } from "../detector/detectors.ts";
 
 /**
  * The maximum probes that a node sends or receives (unicast or broadcast) in any second and in any 100 ms. The most

@@ -2,10 +2,10 @@ import { describe, expect, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
 import { FAULTS, type Fault, injectFault } from "../faults.ts";
 import { ADDRESS, allViolations } from "../fixtures.ts";
+import { converge } from "../random/random-run.ts";
 import { Cluster } from "../world/cluster.ts";
-import { converge } from "./random-run.ts";
 
-/** `make test` runs all pairs, on the holder and on another node. `make check` runs each fault alone on the holder. */
+/** A full run tries all pairs, on the holder and on another node. Otherwise each fault runs alone on the holder. */
 const SECOND_FAULTS = IS_FULL ? [undefined, ...FAULTS] : [undefined];
 const TARGETS = IS_FULL ? (["holder", "other"] as const) : (["holder"] as const);
 
