@@ -6,18 +6,9 @@ export type Random = () => number;
 
 export const systemRandom: Random = () => Math.random();
 
-/** A small seeded generator (mulberry32). The same seed gives the same sequence on every machine. */
-export function seededRandom(seed: number): Random {
-  let state = seed >>> 0;
-  return () => {
-    const drawn = drawRandom(state);
-    state = drawn.next;
-    return drawn.value;
-  };
-}
-
 /**
- * The same generator as a pure function, for state machines. Returns a value in [0, 1) and the next generator state.
+ * A small seeded generator (mulberry32) as a pure function, for state machines. Returns a value in [0, 1) and the next
+ * generator state.
  */
 export function drawRandom(state: number): { readonly value: number; readonly next: number } {
   const next = (state + 0x6d2b79f5) >>> 0;

@@ -21,7 +21,8 @@ import type { JsonObject } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { parseService, type Service, serviceKey } from "../../lib/model/service.ts";
 import { parseVirtualIP } from "../../lib/model/virtual-ip.ts";
-import { type Random, seededRandom } from "../../lib/runtime/random.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import { seededRandom } from "../seeded-random.ts";
 import type { Measurement } from "./figures.ts";
 
 const POOLS = 1_000;

@@ -1,9 +1,9 @@
 /** Which resources are relisted when a watch is stale. */
 import { expect, test } from "@jest/globals";
 import { silentLogger } from "../../lib/runtime/log.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
 import { Watches } from "../../speaker/watches.ts";
 import { FakeApi, FakeTime } from "../lib/kube/fakes.ts";
+import { seededRandom } from "../seeded-random.ts";
 
 test("a staleness check relists Leases or everything, except lists in progress; a rollback restarts all lists", async () => {
   const api = new FakeApi();

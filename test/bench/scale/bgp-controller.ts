@@ -12,9 +12,9 @@ import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { INTERFACES_ANNOTATION, speakerLeaseName } from "../../../lib/model/speaker-lease.ts";
 import { silentLogger as log } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
 import { serviceBody } from "../../objects.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import {
   addressOf,
   BGP_RULES,

@@ -1,12 +1,12 @@
 /** The BGP side of one speaker, with a real route table whose router reads at once. */
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import type { BgpEngine, SessionStatus } from "../../../speaker/bgp/engine.ts";
 import { BgpSpeaker } from "../../../speaker/bgp/io/bgp-speaker.ts";
 import { RouteTable } from "../../../speaker/bgp/protocol/route-table.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import { FakeApi, FakeTime, settle } from "../../lib/kube/fakes.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { addressOf, bgpPeer, type Change, NODES, nodeName, range, virtualIp } from "./bgp-cluster.ts";
 
 export const INSTANCE = "0b6f3c1e-52d4-4a8e-9c57-000000000000/5f2a91c4";

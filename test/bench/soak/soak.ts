@@ -10,10 +10,10 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend, manualPool, namespace, service } from "../../e2e/manifests.ts";
 import { failuresOf } from "../../lab/network/spawned.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { type Figure, formatFigure, type Measurement, tenths } from "../figures.ts";
 import { beginCycle, endCycle, ns, runActions, SERVING, VICTIM } from "./actions.ts";
 import { growth, READINGS_MIN, type Reading } from "./growth.ts";

@@ -10,10 +10,10 @@ import { GONE_PEERS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import { fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeTime } from "../../lib/kube/fakes.ts";
 import { clientOf, MemoryApi } from "../../lib/kube/memory-api.ts";
 import { must } from "../../objects.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 const NODES = "/api/v1/nodes";
 const PODS = "/api/v1/namespaces/default/pods";

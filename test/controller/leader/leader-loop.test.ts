@@ -5,8 +5,8 @@ import { Leader, type LeaderOptions } from "../../../controller/leader/leader-lo
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 let api: FakeApi;
 let time: FakeTime;

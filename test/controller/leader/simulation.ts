@@ -14,8 +14,9 @@ import {
 import { buildLeaseWrite } from "../../../controller/leader/leader-loop.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { parseLeaderLease } from "../../../lib/model/leader-lease.ts";
-import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import type { Random } from "../../../lib/runtime/random.ts";
 import { MemoryApi } from "../../lib/kube/memory-api.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 const COLLECTION = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
 export const LEADER_LEASE_PATH = `${COLLECTION}/berth-controller`;

@@ -3,9 +3,10 @@ import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import type { Random } from "../../../lib/runtime/random.ts";
 import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
 import { must } from "../../objects.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import type { ControllerProcess } from "../crash/simulation.ts";
 
 export const CORE = "/api/v1";

@@ -10,9 +10,9 @@ import { parseIPPool } from "../../../lib/model/ip-pool.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { MemoryApi, type Snapshot } from "../../lib/kube/memory-api.ts";
 import { must, type ServiceBodyOptions, serviceBody } from "../../objects.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { ControllerProcess, WALL_START_MS } from "../crash/simulation.ts";
 
 const CORE = "/api/v1";

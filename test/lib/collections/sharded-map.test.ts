@@ -1,6 +1,6 @@
 import { expect, test } from "@jest/globals";
 import { changedKeys, withChanges } from "../../../lib/collections/sharded-map.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 test("matches a Map under random changes, reports the changed keys, and leaves earlier versions intact", () => {
   const random = seededRandom(1);

@@ -5,7 +5,7 @@ import { createInformer } from "../../../lib/kube/informer.ts";
 import { asText, fields, type Json } from "../../../lib/model/decode.ts";
 import { type Logger, silentLogger } from "../../../lib/runtime/log.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { FakeApi, FakeTime } from "./fakes.ts";
 
 let api: FakeApi;

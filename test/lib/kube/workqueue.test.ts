@@ -1,6 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { WorkQueue } from "../../../lib/kube/workqueue.ts";
-import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import type { Random } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 describe("the work queue", () => {
   test("returns keys in FIFO order without duplicates", () => {

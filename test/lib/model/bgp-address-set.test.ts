@@ -8,7 +8,7 @@ import {
   includesIp,
   parseAddressSet,
 } from "../../../lib/model/bgp/address-set.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 const FIRST = { 4: 0x0a_00_00_00n, 6: 0xfd00n << 112n };
 const span = (family: Family, count: number, first = FIRST[family]): Ip[] =>

@@ -2,9 +2,10 @@
  * Runs only the failure detectors of the nodes on a segment, with watch plans from the real watcher ring, frame loss
  * and node deaths. Records the time of every probe that a node sends or receives.
  */
-import { seededRandom } from "../../../lib/runtime/random.ts";
+
 import type { DetectorEffect, DetectorProbe, Verdict, WatchPlan } from "../../../speaker/layer2/detector/types.ts";
 import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { addressOf, linkLocalOf, macOf, serviceAddress } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
 import { DetectorNode } from "./detector-node.ts";

@@ -2,7 +2,8 @@
  * A whole cluster simulated in one process from one seed: the speakers, the API server, the switch, and methods that
  * inject faults.
  */
-import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import type { Random } from "../../../lib/runtime/random.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { Invariants } from "../invariants/invariants.ts";
 import { type Mutation, NO_MUTATION } from "../mutation/mutation.ts";
 import { SimApi } from "./api.ts";

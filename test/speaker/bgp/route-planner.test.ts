@@ -1,11 +1,11 @@
 import { expect, test } from "@jest/globals";
 import { type BGPPeer, parseBGPPeer } from "../../../lib/model/bgp/peer.ts";
 import { parseVirtualIP, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { RoutePlanner } from "../../../speaker/bgp/route-planner.ts";
 import type { OwnNode } from "../../../speaker/bgp/routes.ts";
 import { mergeServiceSlices, type ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts";
 import { must } from "../../objects.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const SERVICES = ["a", "b", "c"];

@@ -2,12 +2,12 @@ import type { Json, JsonObject } from "../../../lib/model/decode.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { parseVirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import type { DesiredSession, SessionStatus } from "../../../speaker/bgp/engine.ts";
 import { BgpSpeaker } from "../../../speaker/bgp/io/bgp-speaker.ts";
 import { mergeServiceSlices } from "../../../speaker/eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 export const ADDRESS = "203.0.113.1";
 export const HEALTHY: NodeObjectInfo = {

@@ -3,10 +3,10 @@ import { beforeEach, describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { Heartbeat } from "../../../speaker/lease/heartbeat-loop.ts";
 import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
+import { seededRandom } from "../../seeded-random.ts";
 
 let api: FakeApi;
 let time: FakeTime;

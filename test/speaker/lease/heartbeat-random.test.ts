@@ -1,6 +1,6 @@
 import { expect, test } from "@jest/globals";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { IS_FULL } from "../../scale.ts";
+import { seededRandom } from "../../seeded-random.ts";
 import { HeartbeatSimulation, type Process, role } from "./heartbeat-simulation.ts";
 
 /**

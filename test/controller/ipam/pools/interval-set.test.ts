@@ -10,7 +10,7 @@ import {
   runs,
   size,
 } from "../../../../controller/ipam/pools/interval-set.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 
 const run = (first: number, last: number): Run => ({ first: BigInt(first), last: BigInt(last) });
 const plain = (set: IntervalSet) => runs(set).map(({ first, last }) => [Number(first), Number(last)]);

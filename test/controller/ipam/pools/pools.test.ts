@@ -16,9 +16,9 @@ import { activePools, isInvalid, type Pools, setPool } from "../../../../control
 import { collectReservedAddresses } from "../../../../controller/ipam/pools/reserved-addresses.ts";
 import { type Family, formatIp, type Ip } from "../../../../lib/address/ip.ts";
 import type { IPPool } from "../../../../lib/model/ip-pool.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { ip } from "../../../lib/address/text.ts";
 import { poolOf } from "../../../objects.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 
 function poolsOf(...all: readonly IPPool[]): Pools {
   return all.reduce((pools: Pools, pool) => setPool(pools, pool.meta.name, pool), new Map());

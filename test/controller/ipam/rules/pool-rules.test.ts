@@ -5,8 +5,8 @@ import { activePools, type Pools, setPool } from "../../../../controller/ipam/po
 import { poolOrderFor } from "../../../../controller/ipam/rules/pool-rules.ts";
 import { type IPPool, parseIPPool } from "../../../../lib/model/ip-pool.ts";
 import { matchesSelector } from "../../../../lib/model/selector.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { must, serviceOf } from "../../../objects.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 
 describe("selecting pools by Service labels", () => {
   const NAMES = ["team", "tier", "zone"];

@@ -1,8 +1,8 @@
 import { expect, test } from "@jest/globals";
 import type { BfdTimers } from "../../../../lib/model/bgp/peer.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
 import type { BfdPacket } from "../../../../speaker/bgp/bfd/packet.ts";
 import { type BfdInput, createBfdSession, stepBfdSession } from "../../../../speaker/bgp/bfd/session.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 
 const TIMERS = { intervalMs: 300, multiplier: 3 };
 

@@ -2,7 +2,6 @@
 import { expect, test } from "@jest/globals";
 import type { L2Rules } from "../../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../../lib/model/virtual-ip.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { addressEndpoints } from "../../../../speaker/eligibility/endpoints.ts";
 import { withParsedSubnets } from "../../../../speaker/layer2/candidates/interfaces.ts";
 import {
@@ -18,6 +17,7 @@ import { type ClusterSnapshot, listClusterNodes } from "../../../../speaker/laye
 import { Placer } from "../../../../speaker/layer2/candidates/placer.ts";
 import { findArpProxy } from "../../../../speaker/layer2/candidates/proxy-arp.ts";
 import { rendezvousOrder } from "../../../../speaker/layer2/candidates/rendezvous.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 import { endpointsOn, macOf, nodeObject, SERVICE, virtualIP } from "../../../sim/world/objects.ts";
 
 const NAMES = Array.from({ length: 9 }, (_, index) => `n${index + 1}`);

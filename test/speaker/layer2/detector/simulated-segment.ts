@@ -1,5 +1,5 @@
 /** One failure detector among scripted hosts, with configurable replies, loss and delay. */
-import { type Random, seededRandom } from "../../../../lib/runtime/random.ts";
+import type { Random } from "../../../../lib/runtime/random.ts";
 import type {
   Alarm,
   DetectorEffect,
@@ -9,6 +9,7 @@ import type {
   Verdict,
   WatchPlan,
 } from "../../../../speaker/layer2/detector/types.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 import { DetectorNode } from "../../../sim/detector/detector-node.ts";
 import { Timeline } from "../../../sim/world/timeline.ts";
 

@@ -3,10 +3,10 @@ import { expect, test } from "@jest/globals";
 import type { Json } from "../../../../lib/model/decode.ts";
 import { LAYER2_KEY } from "../../../../lib/model/layer2-group.ts";
 import { silentLogger } from "../../../../lib/runtime/log.ts";
-import { seededRandom } from "../../../../lib/runtime/random.ts";
 import { Layer2Membership } from "../../../../speaker/layer2/io/layer2-membership.ts";
 import { Watches } from "../../../../speaker/watches.ts";
 import { FakeApi, FakeTime } from "../../../lib/kube/fakes.ts";
+import { seededRandom } from "../../../seeded-random.ts";
 
 const ADDRESS = "10.0.0.1";
 const MAY_LEAVE = { [LAYER2_KEY]: "false" };
