@@ -90,9 +90,9 @@ export class App {
     });
     const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
     const shared = { ...options, ...this.#watches, warn };
-    const isLeader = () => this.#leader.isLeading();
-    this.#controller = new Controller({ ...shared, isLeader, enqueue: (key) => this.#loop.add(key) });
-    const isActive = () => this.#working && isLeader();
+    const holdsLease = () => this.#leader.isLeading();
+    this.#controller = new Controller({ ...shared, holdsLease, addToQueue: (key) => this.#loop.add(key) });
+    const isActive = () => this.#working && holdsLease();
     this.#layer2 = new Layer2Reconciler({ ...shared, isActive, pools: () => this.#controller.pools });
     this.#markPods = new MarkPodsSetting({ ...shared, tryConnect });
     const observedLease = () => this.#leader.observed;

@@ -13,7 +13,7 @@ import { assertNever } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import { BgpReconciler } from "./bgp/reconciler.ts";
 import { ClusterState } from "./cluster/cluster-state.ts";
-import { formatQueueKey, parseQueueKey, type QueueKey } from "./cluster/queue-key.ts";
+import { type QueueKey, queueKeys } from "./cluster/queue-key.ts";
 import { ReminderSender } from "./events/reminder-sender.ts";
 import type { Warning } from "./events/warning.ts";
 import { formatNextAddresses } from "./ipam/allocation/next-addresses.ts";
@@ -36,9 +36,10 @@ interface ControllerDeps extends Caches {
   readonly classLess: boolean;
   /** The namespace of the speakers' Leases. */
   readonly namespace: string;
-  isLeader(): boolean;
+  /** Whether this process holds the leader's Lease. */
+  holdsLease(): boolean;
   /** Adds to the work queue, which later calls `reconcile` with the same text. */
-  enqueue(text: string): void;
+  addToQueue(text: string): void;
   warn(warning: Warning): void;
 }
 
@@ -55,18 +56,18 @@ export class Controller {
 
   constructor(deps: ControllerDeps) {
     this.#deps = deps;
-    const shared = {
+    const reconcilerDeps = {
       ...deps,
       enqueue: (key: QueueKey) => this.#enqueue(key),
       isLeader: () => this.#mayWrite(),
       isRouted: (vip: VirtualIP) => this.#bgp.isRouted(vip),
     };
-    this.#cluster = new ClusterState(shared, (name) => this.#services.pending.requestersOf(name));
-    this.#reminders = new ReminderSender(this.#cluster, shared);
-    this.#services = new ServiceReconciler(this.#cluster, this.#reminders, shared);
-    this.#vips = new VipReconciler(this.#cluster, shared);
-    this.#poolStatus = new PoolStatusReconciler(shared);
-    this.#bgp = new BgpReconciler(shared);
+    this.#cluster = new ClusterState(reconcilerDeps, (name) => this.#services.pending.requestersOf(name));
+    this.#reminders = new ReminderSender(this.#cluster, reconcilerDeps);
+    this.#services = new ServiceReconciler(this.#cluster, this.#reminders, reconcilerDeps);
+    this.#vips = new VipReconciler(this.#cluster, reconcilerDeps);
+    this.#poolStatus = new PoolStatusReconciler(reconcilerDeps);
+    this.#bgp = new BgpReconciler(reconcilerDeps);
   }
 
   get pools(): Pools {
@@ -169,7 +170,7 @@ export class Controller {
 
   async reconcile(text: string): Promise<Outcome> {
     if (!this.#mayWrite()) return DONE;
-    const key = parseQueueKey<QueueKey>(text);
+    const key = queueKeys.parse(text);
     switch (key.type) {
       case "service":
         return this.#services.reconcile(key.name);
@@ -196,11 +197,11 @@ export class Controller {
   }
 
   #enqueue(key: QueueKey): void {
-    if (key.type !== "pool" || !this.#poolStatus.isPostponed(key.name)) this.#deps.enqueue(formatQueueKey(key));
+    if (key.type !== "pool" || !this.#poolStatus.isPostponed(key.name)) this.#deps.addToQueue(queueKeys.format(key));
   }
 
   #mayWrite(): boolean {
-    return this.#active && this.#deps.isLeader();
+    return this.#active && this.#deps.holdsLease();
   }
 
   #onPool(name: string): void {

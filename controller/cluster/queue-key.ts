@@ -12,13 +12,17 @@ export type QueueKey =
   /** Void the BGP reports in expired Leases. */
   | { readonly type: "bgp-expiry" };
 
-/** The work queue de-duplicates by this text, and takes the namespaces in it in turn. */
-export function formatQueueKey({ type, name }: { readonly type: string; readonly name?: string }): string {
-  return name === undefined ? type : `${type}:${name}`;
+/** Converts between a work queue's keys and the text by which it de-duplicates them and takes namespaces in turn. */
+export class KeyCodec<Key extends { readonly type: string; readonly name?: string }> {
+  format({ type, name }: Key): string {
+    return name === undefined ? type : `${type}:${name}`;
+  }
+
+  /** `text` must come from this codec's `format`. */
+  parse(text: string): Key {
+    const colon = text.indexOf(":");
+    return (colon < 0 ? { type: text } : { type: text.slice(0, colon), name: text.slice(colon + 1) }) as Key;
+  }
 }
 
-/** `text` must be the result of `formatQueueKey` for a `Key`. */
-export function parseQueueKey<Key>(text: string): Key {
-  const colon = text.indexOf(":");
-  return (colon < 0 ? { type: text } : { type: text.slice(0, colon), name: text.slice(colon + 1) }) as Key;
-}
+export const queueKeys = new KeyCodec<QueueKey>();

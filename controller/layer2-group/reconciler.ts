@@ -15,7 +15,7 @@ import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/mod
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { formatQueueKey, parseQueueKey } from "../cluster/queue-key.ts";
+import { KeyCodec } from "../cluster/queue-key.ts";
 import type { Pools } from "../ipam/pools/pools.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
@@ -42,6 +42,8 @@ type Layer2Key =
   /** Updates the annotation of the named node's Lease. "label" also removes a stale label. */
   | { readonly type: "annotation" | "label"; readonly name: string };
 
+const layer2Keys = new KeyCodec<Layer2Key>();
+
 export class Layer2Reconciler {
   readonly #deps: Layer2ReconcilerDeps;
   readonly #loop: Loop;
@@ -52,7 +54,7 @@ export class Layer2Reconciler {
   constructor(deps: Layer2ReconcilerDeps) {
     this.#deps = deps;
     const { clock, random, log } = deps;
-    const reconcile = (text: string) => this.#reconcile(parseQueueKey<Layer2Key>(text));
+    const reconcile = (text: string) => this.#reconcile(layer2Keys.parse(text));
     this.#loop = createLoop({ name: "layer2", concurrency: 4, reconcile, clock, random, log });
     this.#loop.start();
   }
@@ -73,7 +75,7 @@ export class Layer2Reconciler {
   }
 
   #enqueue(key: Layer2Key): void {
-    this.#loop.add(formatQueueKey(key));
+    this.#loop.add(layer2Keys.format(key));
   }
 
   async #reconcile(key: Layer2Key): Promise<Outcome> {

@@ -118,8 +118,8 @@ function warningOf(
 
 /**
  * While the current spec is invalid, the last valid one is stored in the status, so that the next controller process
- * can keep using it. A valid pool needs no copy. Status writes are rate-limited, so a spec that was valid for less than
- * a second may never be stored, and the status then keeps an older valid spec.
+ * can keep using it. A valid pool needs no copy. Status writes are rate-limited, so a spec valid for less than the
+ * reconciler's MIN_STATUS_INTERVAL_MS may never be stored, and the status then keeps an older valid spec.
  */
 function lastValidSpecToStore({ fallbackSpec }: PoolEntry): JsonObject | undefined {
   return fallbackSpec === undefined || byteLength(JSON.stringify(fallbackSpec.raw)) > MAX_LAST_VALID_SPEC_BYTES

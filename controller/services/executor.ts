@@ -80,6 +80,7 @@ async function executeEffect(
     case "delete-vip":
       return replanIfVipChanged(deps, effect, async () => {
         await deleteVip(api, effect);
+        // The address becomes free when the watch confirms the deletion.
         reportRelease(deps.log, effect.address, "released");
       });
     case "confirm-service":

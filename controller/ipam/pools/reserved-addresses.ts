@@ -5,7 +5,7 @@
  * - the "ends" of every subnet that a node is connected to: its network and broadcast address, or its IPv6
  *   subnet-router anycast address.
  *
- * Most of this data comes from the speakers,which publish it in their Leases.
+ * Most of this data comes from the speakers, which publish it in their Leases.
  */
 import { compareIps, type Family, formatIp, type Ip, parseIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";

@@ -3,7 +3,7 @@
 import { BgpReconciler } from "../../../controller/bgp/reconciler.ts";
 import { ClusterState } from "../../../controller/cluster/cluster-state.ts";
 import type { QueueKey } from "../../../controller/cluster/queue-key.ts";
-import { formatQueueKey, parseQueueKey } from "../../../controller/cluster/queue-key.ts";
+import { queueKeys } from "../../../controller/cluster/queue-key.ts";
 import type { WatchEvent } from "../../../controller/watches.ts";
 import { createWatches } from "../../../controller/watches.ts";
 import type { PatchType } from "../../../lib/kube/api.ts";
@@ -102,7 +102,7 @@ function startController(api: StatusApi, clock: FakeTime) {
   };
   const watches = createWatches(api, NAMESPACE, { onWatchEvent, onSynced: ignore }, deps);
   const reconcile = async (text: string) => {
-    const key = parseQueueKey<QueueKey>(text);
+    const key = queueKeys.parse(text);
     if (key.type === "pool") cluster.planContext();
     if (key.type === "bgp-peer") return bgp.reconcilePeer(key.name);
     if (key.type === "bgp-vip") return bgp.reconcileVip(key.name);
@@ -115,7 +115,7 @@ function startController(api: StatusApi, clock: FakeTime) {
     api,
     clock,
     namespace: NAMESPACE,
-    enqueue: (key: QueueKey) => loop.add(formatQueueKey(key)),
+    enqueue: (key: QueueKey) => loop.add(queueKeys.format(key)),
     warn: ignore,
   };
   const bgp = new BgpReconciler(shared);

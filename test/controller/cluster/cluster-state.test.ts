@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "@jest/globals";
 import { ClusterState } from "../../../controller/cluster/cluster-state.ts";
-import { formatQueueKey } from "../../../controller/cluster/queue-key.ts";
+import { queueKeys } from "../../../controller/cluster/queue-key.ts";
 import { beginCreation } from "../../../controller/ipam/allocation/allocations.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import { planPoolStatus } from "../../../controller/pool-status/status.ts";
@@ -38,8 +38,8 @@ function build(onEnqueue: (key: string) => void = () => {}) {
       renewals: new LeaseTracker(),
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       enqueue: (key) => {
-        enqueued.push(formatQueueKey(key));
-        onEnqueue(formatQueueKey(key));
+        enqueued.push(queueKeys.format(key));
+        onEnqueue(queueKeys.format(key));
       },
     },
     () => [],
