@@ -254,9 +254,12 @@ describe("a recovery slower than its bound is reported", () => {
     const late = (): readonly string[] =>
       scenario.cluster.invariants.violations.filter((violation) => violation.includes("recovery:"));
     for (const { worker } of [...scenario.cluster.processes.values()].flat()) worker.isAnnouncing = () => false;
+    const marginMs = 0.05 * ms + 2 * SLACK_MS;
+    // Empty events, so that the invariants are checked at these times.
+    for (const atMs of [0.1, ms - 1, ms + marginMs - 1]) scenario.cluster.timeline.after(atMs, () => {});
     scenario.cluster.run(ms);
     expect(late()).toEqual([]);
-    scenario.cluster.run(0.05 * ms + 2 * SLACK_MS);
+    scenario.cluster.run(marginMs);
     expect(late()[0]).toContain(`after faults were cleared, ${name}: ${ms} ms`);
   });
 });

@@ -43,12 +43,8 @@ const CASES: readonly RandomFaultCase[] = [
  * Checks safety throughout, and liveness once the faults have ended, with `seedFactor` times the `count` of each case.
  * A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
- * Two combinations of at least three overlapping faults still break an invariant. They are accepted limits
- * (docs/limits.md), and a new seed may draw them:
- * - A node is paused for a minute while the API server lags and a peer's speaker shuts down and restarts. It
- *   resumes with that peer's stale `leaving` mark and takes over its addresses. Both nodes reply for about 1.3 s.
- * - Of two nodes, the holder is paused during an API outage and the new holder's main thread then hangs for a
- *   minute. A client with an open connection keeps the hung node's MAC for over 40 s.
+ * A new seed may draw one of the combinations of three faults that are known to break an invariant (docs/limits.md).
+ * `make sim SEED=360078 RUNS=1` shows one.
  */
 export function testRandomFaults(seedFactor: number): void {
   let runs = 0;

@@ -91,15 +91,14 @@ describe("epochs that go backwards", () => {
 
   test("after a restore that no resourceVersion reveals, a node that is probed reads the record and withdraws", () => {
     const { cluster, holder } = settledCluster();
-    const revision = cluster.api.revision;
     cluster.kill(holder);
     // Restore to between two renewals of the new holder, so that its Lease keeps the same revision.
     for (let ran = 0; ran < 10_000 && cluster.holder(ADDRESS) === holder; ran += 10) cluster.run(10);
     const newHolder = cluster.holder(ADDRESS) ?? "";
-    const before = Number(cluster.api.leases.get(newHolder)?.meta.resourceVersion);
-    expect(before).toBeGreaterThan(revision);
+    const lease = cluster.api.leases.get(newHolder);
     cluster.run(20);
-    cluster.api.rollBack(before, false);
+    expect(cluster.api.leases.get(newHolder)).toBe(lease);
+    cluster.api.rollBack(Number(lease?.meta.resourceVersion), false);
     expect(cluster.holder(ADDRESS)).toBe(holder);
     cluster.start(holder);
     cluster.run(30_000);

@@ -288,10 +288,10 @@ describe("stalls, delays and loss", () => {
   });
 
   longTest("gives no verdict in an hour at 20 % loss each way, but some at 45 %", () => {
-    const bad = createSegment({ seed: 7, loss: 0.2 });
+    const bad = createSegment({ loss: 0.2 });
     bad.segment.run(3_600_000);
     expect(bad.segment.verdicts).toEqual([]);
-    const worse = createSegment({ seed: 7, loss: 0.45 });
+    const worse = createSegment({ loss: 0.45 });
     worse.segment.run(3_600_000);
     expect(worse.segment.verdicts.length).toBeGreaterThan(0);
   });

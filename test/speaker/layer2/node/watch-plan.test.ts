@@ -72,7 +72,7 @@ describe("a speaker's plan when some nodes are down", () => {
   const NAMES = ["n1", "n2", "n3", "n4", "n5"];
 
   function planAfter(end: (cluster: Cluster, node: string) => void) {
-    const cluster = new Cluster({ seed: 7, nodes: 5, addresses: 5 });
+    const cluster = new Cluster({ nodes: 5, addresses: 5 });
     cluster.run(8_000);
     end(cluster, "n5");
     cluster.run(20_000);
@@ -101,7 +101,7 @@ describe("a speaker's plan when some nodes are down", () => {
 });
 
 describe("the plan of a speaker", () => {
-  const cluster = new Cluster({ seed: 7, nodes: 3, addresses: 4 });
+  const cluster = new Cluster({ nodes: 3, addresses: 4 });
   cluster.run(8_000);
   const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.sentWatchPlan.text ?? "{}");
 
