@@ -110,11 +110,11 @@ function fieldRows({ properties = {}, required = [] }: Schema, path: string): re
   });
 }
 
-/** Shortens a long description to its first sentence, and any that states the default. */
+/** Shortens a long description to its first sentence, and any that states the default or how to turn it off. */
 function summarise(description: string): string {
-  if (description.length <= 100) return description;
+  if (description.length <= 110) return description;
   const sentences = description.split(/(?<=\.) (?=[A-Z\d])/);
-  return sentences.filter((sentence, index) => index === 0 || sentence.startsWith("Defaults to")).join(" ");
+  return sentences.filter((sentence, index) => index === 0 || /^(Defaults to|0 disables)/.test(sentence)).join(" ");
 }
 
 function formatAsCode(value: unknown): string {

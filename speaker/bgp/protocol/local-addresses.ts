@@ -34,6 +34,7 @@ export interface LocalAddresses {
   readonly nextHops: Readonly<Record<Family, readonly Ip[]>>;
 }
 
+/** A router may run on the node itself, although FRR refuses sessions from 127.0.0.1. */
 export const isLoopback = (address: string): boolean => address === "::1" || address.startsWith("127.");
 
 const includesIp = (list: readonly Ip[], { ip }: InterfaceAddress) => list.some((one) => sameIp(one, ip));

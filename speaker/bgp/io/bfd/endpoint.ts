@@ -1,6 +1,6 @@
 /**
  * Runs the BFD sessions that share a local address and port, with real sockets and timers. They also share one source
- * port.
+ * port, although RFC 5881 section 4 recommends one for each.
  */
 import { systemClock } from "../../../../lib/runtime/clock.ts";
 import { systemRandom } from "../../../../lib/runtime/random.ts";
