@@ -124,13 +124,14 @@ describe("a dead holder causes a client outage of under half a second, whatever 
 describe("clients accept every announcement at once", () => {
   test("the lock time does not keep a recently updated entry at the old MAC", () => {
     const { cluster, holder } = settledCluster(MIXED);
-    injectFault(cluster, "power", holder, 3_000);
-    cluster.run(1_000);
+    // Its Lease then shows that it has no carrier, so the second move does not wait for it.
+    injectFault(cluster, "unplug", holder, 3_000);
+    cluster.run(400);
     const newHolder = cluster.holder(ADDRESS);
     expect(cachedNodes(cluster)).toEqual([newHolder]);
     // The address moves again within the lock time that the first move started.
     for (const process of cluster.processes.get(newHolder ?? "") ?? []) process.shutDown();
-    cluster.run(800);
+    cluster.run(400);
     expect(cluster.holder(ADDRESS)).not.toBe(newHolder);
     expect(cachedNodes(cluster)).toEqual([cluster.holder(ADDRESS)]);
   });

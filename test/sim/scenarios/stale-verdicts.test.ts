@@ -38,6 +38,8 @@ describe("a speaker that was found unresponsive keeps the addresses that it gets
     // Only n1 can hold the other address, so the verdict stays in force.
     const nodeSelector = { matchLabels: { only: "here" }, matchExpressions: [] };
     cluster.api.putNode("n1", nodeObject({ labels: nodeSelector.matchLabels }));
+    // Nodes and VirtualIPs arrive through different watches, and the label must come first.
+    cluster.run(100);
     cluster.api.putVip({ ...other, l2: { ...other.l2, nodeSelector } });
     for (const { address } of [vip, other]) cluster.network.unanswered.add(`n1 ${address}`);
     cluster.run(1_500);
