@@ -1,6 +1,6 @@
 /**
- * Types shared by the overlap bounds and the recovery bounds: a time guaranteed in docs/architecture.md, and the situation
- * in which it applies.
+ * Types shared by the overlap bounds and the recovery bounds: a time guaranteed in docs/architecture.md, and the
+ * situation in which it applies.
  */
 
 export interface Bound {

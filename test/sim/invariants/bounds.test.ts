@@ -1,6 +1,6 @@
 /**
- * Checks that the bounds used by the invariants are exactly those under Guarantees in docs/architecture.md, and that a run
- * which exceeds a bound is reported.
+ * Checks that the bounds used by the invariants are exactly those under Guarantees in docs/architecture.md, and that a
+ * run which exceeds a bound is reported.
  */
 import { describe, expect, test } from "@jest/globals";
 import { readPage } from "../../docs/tables.ts";
