@@ -1,5 +1,5 @@
 import { test } from "@jest/globals";
 import { IS_FULL } from "./scale.ts";
 
-/** Declares a test that takes a second or more. `make check` skips it. */
+/** Declares a test that takes half a second or more. `make check` skips it. */
 export const longTest = IS_FULL ? test : test.skip;

@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "@jest/globals";
+import { longTest } from "../../long-test.ts";
 import { run, writeScript } from "../host/run.ts";
 import { firstAvailable, type Source } from "./prebuilt.ts";
 
@@ -60,7 +61,7 @@ describe("Kubernetes from conda-forge", () => {
     expect(readdirSync(home).sort()).toEqual([".cache", "bin"]);
   });
 
-  test("never replaces a requested version, even from the cache", async () => {
+  longTest("never replaces a requested version, even from the cache", async () => {
     await obtain(undefined);
     expect(await obtain("1.36")).toMatchObject({ code: 1, stderr: expect.stringContaining("no such package") });
     expect(readdirSync(join(home, ".cache/berth/lab"))).toHaveLength(1);

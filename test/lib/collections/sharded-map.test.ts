@@ -1,8 +1,9 @@
 import { expect, test } from "@jest/globals";
 import { changedKeys, withChanges } from "../../../lib/collections/sharded-map.ts";
+import { longTest } from "../../long-test.ts";
 import { seededRandom } from "../../seeded-random.ts";
 
-test("matches a Map under random changes, reports the changed keys, and leaves earlier versions intact", () => {
+longTest("matches a Map under random changes, reports the changed keys, and leaves earlier versions intact", () => {
   const random = seededRandom(1);
   const below = (limit: number): number => Math.floor(random() * limit);
   let map: ReadonlyMap<string, number> = new Map();

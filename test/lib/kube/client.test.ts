@@ -7,6 +7,7 @@ import { createKubeApi } from "../../../lib/kube/client.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import type { BerthError } from "../../../lib/runtime/errors.ts";
 import { createLogger } from "../../../lib/runtime/log.ts";
+import { longTest } from "../../long-test.ts";
 import { type FakeServer, json, type RequestHandler, startFakeServer } from "./fake-server.ts";
 
 const servers: FakeServer[] = [];
@@ -271,7 +272,7 @@ describe("watch", () => {
     expect(await watch(api).ended).toMatchObject({ code: "api-unreachable" });
   });
 
-  test("ends with api-timeout after watchIdleMs without data", async () => {
+  longTest("ends with api-timeout after watchIdleMs without data", async () => {
     // Long enough for the event to arrive on a machine under load.
     const { api } = await start((_, response) => response.writeHead(200).write(event("ADDED", {})), undefined, 1_000);
     const one = watch(api);

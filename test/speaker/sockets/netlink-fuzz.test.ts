@@ -3,10 +3,11 @@
  * (test/speaker/layer2/packet/fuzz.ts).
  */
 import { readdirSync } from "node:fs";
-import { expect, test } from "@jest/globals";
+import { expect } from "@jest/globals";
 import { usableInterfaces } from "../../../speaker/layer2/candidates/interfaces.ts";
 import { createLinks, type LinksInput, listLinks, stepLinks } from "../../../speaker/sockets/link-state.ts";
 import { parseNetlink } from "../../../speaker/sockets/netlink.ts";
+import { longTest } from "../../long-test.ts";
 import { toHex } from "../layer2/packet/fixtures.ts";
 import { decodeTwice, FuzzRandom, mutateBytes, RUNS, SEED } from "../layer2/packet/fuzz.ts";
 import { datagrams } from "./recorded.ts";
@@ -26,7 +27,7 @@ const messages = names.flatMap(datagrams).flatMap((datagram) => {
 });
 const REASONS = ["netlink-short", "netlink-length", "netlink-attribute"];
 
-test("a mutated message is rejected with a reason or read within bounds, and the link list stays valid", () => {
+longTest("a mutated message is rejected with a reason or read within bounds, and the link list stays valid", () => {
   const random = new FuzzRandom(SEED);
   let [state, refused, read] = [createLinks(), 0, 0];
   for (let run = 0; run < RUNS; run++) {

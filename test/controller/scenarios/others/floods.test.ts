@@ -1,6 +1,7 @@
 /** A tenant that floods the API server with Services must delay only its own Services. See SECURITY.md. */
 import { describe, expect, test } from "@jest/globals";
 import { parseServiceWithRelevantAnnotations } from "../../../../controller/ipam/rules/relevant-annotations.ts";
+import { longTest } from "../../../long-test.ts";
 import { IS_FULL } from "../../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -20,7 +21,7 @@ const annotationsOf = (at: number): Readonly<Record<string, string>> => {
   return at % 2 === 0 ? { "berth.dev/renumber": nonce } : { "berth.dev/pool": `pool-${nonce}-${"x".repeat(240)}` };
 };
 
-test("serves another tenant without delay while thousands of Services keep changing", async () => {
+longTest("serves another tenant without delay while thousands of Services keep changing", async () => {
   const cluster = new TestCluster();
   cluster.pool("first", ["10.0.0.0/16"], { quota: 10 });
   await cluster.settle();

@@ -1,6 +1,7 @@
 /** Seeded random input for the codec and the session. See fuzz.ts for how to run it longer. */
-import { expect, test } from "@jest/globals";
+import { expect } from "@jest/globals";
 import { SESSION_DOWN_REASONS } from "../../../../speaker/bgp/protocol/failures.ts";
+import { longTest } from "../../../long-test.ts";
 import { assertSame, FuzzRandom, forEachInput, mutateBytes, RUNS, SEED } from "../../layer2/packet/fuzz.ts";
 import {
   KEEPALIVE,
@@ -22,7 +23,7 @@ function mutateMessage(random: FuzzRandom): Uint8Array {
   return wireMessage(valid[18] ?? 0, mutateBytes(random, [valid.subarray(19)]).toHex());
 }
 
-test("any bytes have the same effect however TCP splits them, and leave a short, printable status", () => {
+longTest("any bytes have the same effect however TCP splits them, and leave a short, printable status", () => {
   const reasons = new Set<string>();
   forEachInput(mutateMessage, (input) => {
     for (const greeting of [[], [routerOpen(), KEEPALIVE]]) {
@@ -44,7 +45,7 @@ test("any bytes have the same effect however TCP splits them, and leave a short,
   ]);
 });
 
-test("after any events, the status lists what the router has, and an idle session has sent all routes", () => {
+longTest("after any events, the status lists what the router has, and an idle session has sent all routes", () => {
   const random = new FuzzRandom(SEED);
   const addresses = manyAddresses(12);
   const session = new SimulatedSession();

@@ -17,6 +17,7 @@ import { type ClusterSnapshot, listClusterNodes } from "../../../../speaker/laye
 import { Placer } from "../../../../speaker/layer2/candidates/placer.ts";
 import { findArpProxy } from "../../../../speaker/layer2/candidates/proxy-arp.ts";
 import { rendezvousOrder } from "../../../../speaker/layer2/candidates/rendezvous.ts";
+import { longTest } from "../../../long-test.ts";
 import { seededRandom } from "../../../seeded-random.ts";
 import { endpointsOn, macOf, nodeObject, SERVICE, virtualIP } from "../../../sim/world/objects.ts";
 
@@ -93,7 +94,7 @@ function sortKey(address: string, { node, isolated, lastResort, demoted, prefere
   return [Number(isolated), lastResort, Number(demoted), 1 - preference, position].join();
 }
 
-test("placements equal a full evaluation of every node, in random clusters", () => {
+longTest("placements equal a full evaluation of every node, in random clusters", () => {
   const reasons = new Set<string>();
   for (let seed = 1; seed <= 40; seed++) {
     const { own, others, randomAddress } = randomCluster(seed);

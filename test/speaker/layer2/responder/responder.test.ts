@@ -8,6 +8,7 @@ import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
 import { buildIndex } from "../../../../speaker/layer2/responder/address-index.ts";
 import { createMacSet } from "../../../../speaker/layer2/responder/mac-set.ts";
 import { detectClaim, replyBytes, respond } from "../../../../speaker/layer2/responder/responder.ts";
+import { longTest } from "../../../long-test.ts";
 import { decodeArp, decodeNd, MAX_REPLY_BYTES } from "../packet/decoders.ts";
 import { frame, hex, toHex } from "../packet/fixtures.ts";
 
@@ -137,7 +138,7 @@ describe("the responder", () => {
     expect(answer(HELD, eth0, new Uint8Array(13)).outcome).toBe("ethernet-short");
   });
 
-  test("never throws and replies only to complete frames, for any input", () => {
+  longTest("never throws and replies only to complete frames, for any input", () => {
     const random = mulberry(7);
     const names = ["arp-request", "ns-multicast", "ns-dad-nonce", "na-unsolicited"];
     for (let run = 0; run < 4000; run++) {
