@@ -1,7 +1,9 @@
 /**
  * What differs between Berth and MetalLB in the benchmarks. Both run from their stock manifests, with default timers.
  */
-import { type Berth, berthNamespace, type PodObject } from "../e2e/berth.ts";
+
+import type { PodObject } from "../e2e/api-objects.ts";
+import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { bgpPeer, pool } from "../e2e/manifests.ts";
 import { installMetallb, metallbNamespace, metallbObject } from "../e2e/metallb.ts";
 import { prepareMetallb } from "../lab/addons/metallb.ts";

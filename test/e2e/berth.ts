@@ -9,6 +9,15 @@ import { archivePath, root } from "../../scripts/image/names.ts";
 import type { Output } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { secondInterfaceOf } from "../lab/network/second-segment.ts";
+import {
+  type HolderRecord,
+  type Ingress,
+  isPodReady,
+  type LeaseObject,
+  type PodObject,
+  type ServiceObject,
+  type VipObject,
+} from "./api-objects.ts";
 import { manifest } from "./manifests.ts";
 
 export const berthNamespace = "berth-system";
@@ -22,77 +31,6 @@ const MARK_PODS_SPREAD_MS = 4_000;
 
 export function optionalManifestPath(name: string): string {
   return `${root}/deploy/optional/${name}.yaml`;
-}
-
-interface Ingress {
-  readonly ip: string;
-  readonly ipMode?: string;
-}
-
-interface ServiceObject {
-  readonly metadata: {
-    readonly name: string;
-    readonly namespace: string;
-    readonly uid: string;
-    readonly finalizers?: readonly string[];
-  };
-  readonly status: {
-    readonly loadBalancer?: { readonly ingress?: readonly Ingress[] };
-    readonly conditions?: readonly ConditionObject[];
-  };
-}
-
-export interface ConditionObject {
-  readonly type: string;
-  readonly status: string;
-  readonly reason: string;
-  readonly message: string;
-}
-
-export interface HolderRecord {
-  readonly node: string;
-  readonly epoch: number;
-  readonly interface: string;
-  readonly mac: string;
-  readonly reason: string;
-  readonly instance: string;
-  /** RFC 3339, by the clock of the node that wrote it. */
-  readonly since: string;
-}
-
-export interface VipObject {
-  readonly metadata: { readonly name: string; readonly uid: string };
-  readonly spec: { readonly address: string; readonly services: readonly { namespace: string; name: string }[] };
-  readonly status?: {
-    readonly holder?: HolderRecord;
-    readonly conditions?: readonly ConditionObject[];
-  };
-}
-
-interface LeaseObject {
-  readonly metadata: { readonly annotations?: Readonly<Record<string, string>> };
-  readonly spec: { readonly holderIdentity?: string };
-}
-
-export interface PodObject {
-  readonly metadata: {
-    readonly name: string;
-    readonly namespace: string;
-    readonly uid: string;
-    readonly labels?: Readonly<Record<string, string>>;
-    readonly deletionTimestamp?: string;
-  };
-  readonly spec: { readonly nodeName: string };
-  readonly status: {
-    readonly podIP?: string;
-    readonly conditions?: readonly { readonly type: string; readonly status: string; readonly reason?: string }[];
-    readonly containerStatuses?: readonly { readonly restartCount: number }[];
-  };
-}
-
-export function isPodReady({ metadata, status }: PodObject): boolean {
-  const ready = status.conditions?.find(({ type }) => type === "Ready");
-  return ready?.status === "True" && metadata.deletionTimestamp === undefined;
 }
 
 export class Berth {

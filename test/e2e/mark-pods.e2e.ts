@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, expect, test } from "@jest/globals";
 import { MARK_PODS_CONFIG_MAP } from "../../lib/model/dead-nodes.ts";
 import { CliRunner } from "../cli/program.ts";
-import { berthNamespace, isPodReady, MARK_PODS, type PodObject } from "./berth.ts";
+import { isPodReady, type PodObject } from "./api-objects.ts";
+import { berthNamespace, MARK_PODS } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { backend, manualPool } from "./manifests.ts";
 

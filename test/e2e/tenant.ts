@@ -1,7 +1,8 @@
 /** Helpers that create, change and observe Services and pools in one namespace, as a user would. */
 import type { Lab } from "../lab/lab.ts";
 import { Spawned } from "../lab/network/spawned.ts";
-import { type Berth, type ConditionObject, target } from "./berth.ts";
+import type { ConditionObject } from "./api-objects.ts";
+import { type Berth, target } from "./berth.ts";
 import { type BackendOptions, backend, type ServiceOptions, service } from "./manifests.ts";
 
 const ASSIGNED = "berth.dev/AddressAssigned";

@@ -3,7 +3,8 @@
  * on all four. The figures `bgp/outage/…` and test/e2e/bgp-outage.e2e.ts share it.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type Berth, berthNamespace, type ConditionObject } from "../../e2e/berth.ts";
+import type { ConditionObject } from "../../e2e/api-objects.ts";
+import { type Berth, berthNamespace } from "../../e2e/berth.ts";
 import { backend, namespace, pool, service } from "../../e2e/manifests.ts";
 import { ROUTER_KINDS, type RouterKind, routerConfig } from "../../lab/addons/routers.ts";
 import { berthProduct } from "../products.ts";

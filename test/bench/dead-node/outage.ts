@@ -5,7 +5,8 @@
  * soon as requests succeed again, but not before `downMs`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Berth, isPodReady, type PodObject, target } from "../../e2e/berth.ts";
+import { isPodReady, type PodObject } from "../../e2e/api-objects.ts";
+import { type Berth, target } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { setSysctls } from "../../lab/network/network.ts";

@@ -4,7 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { berthNamespace, type HolderRecord } from "../../e2e/berth.ts";
+import type { HolderRecord } from "../../e2e/api-objects.ts";
+import { berthNamespace } from "../../e2e/berth.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { countStaleFrames, duplicateClaimMs, longestReplyGapMs } from "./claims.ts";
 import { type MatrixFixture, ns, VICTIM } from "./fixture.ts";

@@ -8,7 +8,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Berth, isPodReady, MARK_PODS, type PodObject, target } from "../../e2e/berth.ts";
+import { isPodReady, type PodObject } from "../../e2e/api-objects.ts";
+import { type Berth, MARK_PODS, target } from "../../e2e/berth.ts";
 import { backend, LINGER_S, namespace, onlyOn, pool, service } from "../../e2e/manifests.ts";
 import { type ConnectClient, failuresOf } from "../../lab/network/spawned.ts";
 import { sum } from "../figures.ts";

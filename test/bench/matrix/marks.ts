@@ -1,6 +1,6 @@
 /** Records when the controller marks pods as not ready (markPodsNotReady), and checks that it was right to. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPodReady, type PodObject } from "../../e2e/berth.ts";
+import { isPodReady, type PodObject } from "../../e2e/api-objects.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { Spawned } from "../../lab/network/spawned.ts";
 
