@@ -20,47 +20,47 @@ function writeProgram(text: string): void {
 }
 
 /** Starts the command. `before` is code that runs first in the same process. */
-function start(before = ""): { readonly status: number | null; readonly said: string } {
+function start(before = ""): { readonly status: number | null; readonly output: string } {
   const first = join(directory, "first.cjs");
   writeFileSync(first, before);
   const args = ["--require", first, join(directory, "berth-speaker.cjs"), "--flag"];
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
-  return { status, said: stdout + stderr };
+  return { status, output: stdout + stderr };
 }
 
 describe("a command of the npm package", () => {
   test("starts the program for this machine with its flags", () => {
     writeProgram("console.log(process.argv[2]); process.exitCode = 3;");
-    expect(start()).toEqual({ status: 3, said: "--flag\n" });
+    expect(start()).toEqual({ status: 3, output: "--flag\n" });
   });
 
   test("reports a Node.js version that is too old, and how to use another", () => {
     writeProgram("await syntax that it cannot read");
-    const { status, said } = start(
+    const { status, output } = start(
       'Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.1.0" } });',
     );
     expect(status).toBe(1);
-    expect(said).toContain("berth-speaker: Node 20.1.0 (");
-    expect(said).toContain(`/path/to/node ${join(directory, "berth-speaker.cjs")}`);
+    expect(output).toContain("berth-speaker: Node 20.1.0 (");
+    expect(output).toContain(`/path/to/node ${join(directory, "berth-speaker.cjs")}`);
   });
 
   test("reports that it needs Linux on another system", () => {
-    const { status, said } = start('Object.defineProperty(process, "platform", { value: "darwin" });');
+    const { status, output } = start('Object.defineProperty(process, "platform", { value: "darwin" });');
     expect(status).toBe(1);
-    expect(said).toContain("berth-speaker: this program runs only on Linux, not on darwin.");
+    expect(output).toContain("berth-speaker: this program runs only on Linux, not on darwin.");
   });
 
   test("lists the supported architectures when run on another one", () => {
     mkdirSync(join(directory, "linux-other"));
-    const { status, said } = start();
+    const { status, output } = start();
     expect(status).toBe(1);
-    expect(said).toContain(`failed to load the program for ${process.platform}-${process.arch}: Cannot find module`);
-    expect(said).toContain("built for linux-other, with glibc and Node 26");
+    expect(output).toContain(`failed to load the program for ${process.platform}-${process.arch}: Cannot find module`);
+    expect(output).toContain("built for linux-other, with glibc and Node 26");
   });
 
   test("names the addon that does not load", () => {
     writeProgram('throw new Error("raw.node: libc.musl-x86_64.so.1: cannot open\\nmore");');
-    expect(start().said).toContain(
+    expect(start().output).toContain(
       `failed to load the program for ${process.platform}-${process.arch}: raw.node: libc.musl-x86_64.so.1: cannot open\nThis package`,
     );
   });
