@@ -2,6 +2,7 @@
 import { BerthError } from "../runtime/errors.ts";
 import { MARK_PODS_ANNOTATION, type MarkPodsStatus } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "./decode.ts";
+import { REPORT_IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 
 /** The Lease's name, in Berth's namespace. */
 export const LEADER_LEASE = "berth-controller";
@@ -17,6 +18,8 @@ export interface LeaderLease {
   readonly renewTime: string;
   /** For diagnosis only. Absent if markPodsNotReady is off. */
   readonly markPods?: Exclude<MarkPodsStatus, "false">;
+  /** Present while the speakers are asked to report IPv6 prefixes. */
+  readonly asksForIpv6Prefixes?: true;
 }
 
 /** Extracts the fields that the election uses. Throws "bad-object" if the object is not a Lease. */
@@ -31,5 +34,6 @@ export function parseLeaderLease(raw: Json): LeaderLease {
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
     renewTime: asText(spec["renewTime"]) ?? "",
     ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
+    ...(meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true" ? { asksForIpv6Prefixes: true } : {}),
   };
 }

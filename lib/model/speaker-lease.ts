@@ -12,6 +12,7 @@ import { formatMac, parseMac } from "../address/mac.ts";
 import { BGP_ANNOTATION } from "./bgp/report.ts";
 import { GONE_PEERS_ANNOTATION, type GonePeers } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
+import { currentIpv6PrefixesJson, IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 import { NFTABLES_ANNOTATION } from "./nftables-report.ts";
@@ -145,6 +146,8 @@ export interface SpeakerNodeInfo {
   readonly bgpReport?: string | undefined;
   /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
   readonly nftablesReport?: string | undefined;
+  /** The serialised report of IPv6 prefixes. Absent unless the controller has asked for it. */
+  readonly ipv6PrefixReport?: string | undefined;
   /**
    * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through
    * `readProxyState`, and never by speakers.
@@ -273,6 +276,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [GONE_PEERS_ANNOTATION]: JSON.stringify(nodeInfo.gonePeers ?? {}),
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
     ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
+    ...(nodeInfo.ipv6PrefixReport === undefined ? {} : { [IPV6_PREFIXES_ANNOTATION]: nodeInfo.ipv6PrefixReport }),
     ...(nodeInfo.proxyUnseenBy === undefined ? {} : { [PROXY_UNSEEN_ANNOTATION]: nodeInfo.proxyUnseenBy }),
   };
 }
@@ -322,6 +326,8 @@ export interface RawNodeNetworks extends Renewal {
   readonly interfacesJson: string;
   /** The foreign hosts that the Lease's current process reports; "" if it reports none. */
   readonly foreignHostsJson: string;
+  /** The input of `parseIpv6Prefixes`. Absent unless the Lease's current process has reported. */
+  readonly ipv6PrefixesJson?: string | undefined;
 }
 
 export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
@@ -333,6 +339,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const { instance, renewTime } = parseRenewal(raw);
   const foreignHostsJson = asText(annotations[FOREIGN_HOSTS_ANNOTATION]) ?? "";
   const isFromCurrentInstance = instance !== "" && fields(parseJson(foreignHostsJson))["instance"] === instance;
+  const ipv6PrefixesJson = currentIpv6PrefixesJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
   return {
     node: name.slice(NAME_PREFIX.length),
     instance,
@@ -340,6 +347,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
     foreignHostsJson: isFromCurrentInstance ? foreignHostsJson : "",
+    ...(ipv6PrefixesJson === "" ? {} : { ipv6PrefixesJson }),
   };
 }
 
