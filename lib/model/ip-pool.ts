@@ -60,9 +60,19 @@ const SETTINGS_FIELDS = {
 };
 export type PoolSettings = Required<field.Values<typeof SETTINGS_FIELDS>>;
 
+const DYNAMIC_IPV6_FIELDS = {
+  /** Ranges of the last 64 bits, such as `::1:0-::1:ff`. */
+  suffixes: field.plain(texts),
+  /** The CIDR that the prefix must lie in. The default is global unicast, which excludes unique local addresses. */
+  within: field.withDefault(field.text, "2000::/3"),
+};
+export type DynamicIPv6Spec = field.Values<typeof DYNAMIC_IPV6_FIELDS>;
+
 /** Address ranges stay as text here: the controller validates them and reports each problem in the pool's conditions. */
 const SPEC_FIELDS = {
   addresses: field.plain(texts),
+  /** Absent unless the pool follows the prefix that the router advertises. */
+  dynamicIPv6: field.optionalObject(DYNAMIC_IPV6_FIELDS),
   excluded: field.plain(texts),
   /** Skips IPv4 addresses that end in .0 or .255, which some old equipment rejects. */
   avoidBuggyIPs: field.withDefault(field.boolean, false),
@@ -78,8 +88,10 @@ const integerOrZero = field.withDefault(field.integer, 0);
 /** Address counts are capped at 2^53 - 1, the largest integer that every JSON parser represents exactly. */
 export const POOL_STATUS_FIELDS = {
   observedGeneration: integerOrZero,
-  /** spec.addresses joined into one string, because a kubectl column shows only the first item of a list. */
+  /** The ranges joined into one string, because a kubectl column shows only the first item of a list. */
   addresses: field.textOrEmpty,
+  /** The /64 that `spec.dynamicIPv6` uses. Absent until one is chosen. */
+  ipv6Prefix: field.text,
   totalIPv4: integerOrZero,
   totalIPv6: integerOrZero,
   assignedIPv4: integerOrZero,
@@ -136,14 +148,15 @@ function parseSpec(raw: JsonObject): IPPoolSpec | undefined {
 }
 
 /**
- * The CRD does not validate status.lastValidSpec, so it may contain anything. A value without addresses is treated as
- * absent. The field does not reuse the schema of `spec` for two reasons: that would double the cost of the CRD's
- * validation rules, and a spec saved earlier could become invalid when a new version tightens those rules.
+ * The CRD does not validate status.lastValidSpec, so it may contain anything. A value with neither addresses nor
+ * `dynamicIPv6` is treated as absent. The field does not reuse the schema of `spec` for two reasons: that would double
+ * the cost of the CRD's validation rules, and a spec saved earlier could become invalid when a new version tightens
+ * those rules.
  */
 function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   const spec = asObject(raw);
   const parsed = spec && parseSpec(spec);
-  return parsed === undefined || parsed.addresses.length === 0 ? undefined : parsed;
+  return parsed?.addresses.length === 0 && parsed.dynamicIPv6 === undefined ? undefined : parsed;
 }
 
 /** A part of a valid spec that probably does not do what its author meant. */

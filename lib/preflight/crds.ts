@@ -42,7 +42,9 @@ export const VIRTUAL_IP_CRD_FOR_NFTABLES: RequiredCrd = {
 export const IP_POOL_CRD: RequiredCrd = {
   kind: "IPPool",
   plural: "ippools",
-  fields: { status: [...Object.keys(POOL_STATUS_FIELDS), "lastValidSpec", "conditions"] },
+  fields: {
+    status: [...Object.keys(POOL_STATUS_FIELDS).filter((name) => name !== "ipv6Prefix"), "lastValidSpec", "conditions"],
+  },
 };
 
 const SCHEMA_PREFIX = "dev.berth.v1alpha1.";

@@ -263,7 +263,7 @@ describe("objects", () => {
       ".spec.weight: unknown",
       ".spec.l2.nodeSelector.matchExpressions[0].operator: Is is not one of In,NotIn,Exists,DoesNotExist",
     ]);
-    expect(violations(schemaOf(pool), { spec: {} })).toEqual([".spec.addresses: missing"]);
+    expect(violations(schemaOf(pool), { spec: { dynamicIPv6: {} } })).toEqual([".spec.dynamicIPv6.suffixes: missing"]);
   });
 });
 
