@@ -41,25 +41,7 @@ import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
 import type { Problem } from "./problems.ts";
-
-/** An address of a Service, and what must happen to its VirtualIP. */
-export type CurrentAddress =
-  | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
-  /**
-   * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
-   * so that clients may be using it.
-   */
-  | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
-  /**
-   * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
-   * VirtualIP.
-   */
-  | { readonly type: "join"; readonly ip: Ip; readonly vip: VirtualIP }
-  /**
-   * The VirtualIP is being deleted by hand. The status keeps the address, and the VirtualIP is recreated once it is
-   * gone.
-   */
-  | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
+import type { CurrentAddress } from "./service-address.ts";
 
 /** The decision for one IP family of a Service. */
 export type FamilyDecision = {

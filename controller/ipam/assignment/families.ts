@@ -16,7 +16,6 @@ import { describeConflict, evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, familiesOf } from "../rules/requests.ts";
 import { describeSharingConflict, findJoinable, poolRefusal, shareRefusal } from "../rules/sharing.ts";
 import {
-  type CurrentAddress,
   type FamilyDecision,
   findCurrentAddress,
   findServiceEntry,
@@ -27,6 +26,7 @@ import {
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type Problem } from "./problems.ts";
 import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
+import type { CurrentAddress } from "./service-address.ts";
 
 /** Returns one decision per family, in the order of `spec.ipFamilies`. */
 export function decideFamilies(

@@ -12,8 +12,9 @@ import { ipOfVipName, isBeingReleased, knownForeignMac } from "../allocation/vip
 import type { PlanContext } from "../context.ts";
 import type { AddressRequest } from "../rules/requests.ts";
 import { poolRefusal } from "../rules/sharing.ts";
-import { type CurrentAddress, isDeleting } from "./current-address.ts";
+import { isDeleting } from "./current-address.ts";
 import { explainRequestedIp } from "./problems.ts";
+import type { CurrentAddress } from "./service-address.ts";
 
 /** Returns the previous address, or undefined if there is no previous address or the Service may no longer have it. */
 export function findPreviousAddress(

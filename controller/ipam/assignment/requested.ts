@@ -9,8 +9,8 @@ import type { PlanContext } from "../context.ts";
 import { poolOrderFor, remainingQuota } from "../rules/pool-rules.ts";
 import type { AddressRequest } from "../rules/requests.ts";
 import { canShareWith } from "../rules/sharing.ts";
-import type { CurrentAddress } from "./current-address.ts";
 import { explainRequestedIp } from "./problems.ts";
+import type { CurrentAddress } from "./service-address.ts";
 
 /**
  * Chooses a free address for each family, avoiding those that other Services request unless the family has no other.

@@ -1,0 +1,22 @@
+import type { Ip } from "../../../lib/address/ip.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { InheritedPoolSettings } from "../rules/pool-source.ts";
+
+/** An address of a Service, and what must happen to its VirtualIP. */
+export type CurrentAddress =
+  | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
+  /**
+   * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
+   * so that clients may be using it.
+   */
+  | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
+  /**
+   * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
+   * VirtualIP.
+   */
+  | { readonly type: "join"; readonly ip: Ip; readonly vip: VirtualIP }
+  /**
+   * The VirtualIP is being deleted by hand. The status keeps the address, and the VirtualIP is recreated once it is
+   * gone.
+   */
+  | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
