@@ -53,6 +53,15 @@ export function matchesSelector(selector: LabelSelector | undefined, labels: Lab
   );
 }
 
+/** For `l2.interfaces`. `*` matches any run of characters and `?` matches one. All other characters are literal. */
+export function matchesGlob(glob: string, name: string): boolean {
+  const pattern = glob
+    .replace(/[.+^${}()|[\]\\]/g, "\\$&")
+    .replaceAll("*", ".*")
+    .replaceAll("?", ".");
+  return new RegExp(`^${pattern}$`).test(name);
+}
+
 /** The keys of the labels on which the selector's result depends. */
 export function selectorLabelKeys(selector: LabelSelector | undefined): readonly string[] {
   return selector ? [...Object.keys(selector.matchLabels), ...selector.matchExpressions.map(({ key }) => key)] : [];
