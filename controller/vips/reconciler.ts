@@ -16,6 +16,7 @@ import type { QueueKey } from "../cluster/queue-key.ts";
 import { deleteVip, removeVipFinalizer, writeVipCondition } from "../cluster/writes.ts";
 import { claimsOn } from "../ipam/allocation/allocations.ts";
 import { holderOf, ipOfVipName } from "../ipam/allocation/vips.ts";
+import { isMovingToNewPrefix } from "../ipam/assignment/prefix-change.ts";
 import { isMovingToOtherPool } from "../ipam/rules/pool-source.ts";
 import { isInNoPool, remainingQuarantineMs } from "../ipam/rules/quarantine.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
@@ -86,13 +87,14 @@ export class VipReconciler {
   }
 
   async #updateInPoolCondition(vip: VirtualIP): Promise<Outcome> {
-    const { allocations } = this.#cluster.planContext();
+    const context = this.#cluster.planContext();
+    const { allocations } = context;
     const condition = planVipCondition(vip, allocations);
     if (condition === undefined) return DONE;
-    // A Service's reconcile is about to move the VirtualIP to another pool, which would make the condition out of date.
-    // Retry later, in case the move does not happen. All retries in this file wait for HOLDER_CHECK_MS.
+    // A Service's reconcile is about to move the VirtualIP to another pool or to release it, which would make the
+    // condition out of date. Retry later, in case it does not. All retries in this file wait for HOLDER_CHECK_MS.
     const isAboutToMove = isMovingToOtherPool(vip, (key) => this.#cluster.services.get(key), allocations);
-    if (isAboutToMove) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
+    if (isAboutToMove || isMovingToNewPrefix(vip, context)) return { type: "requeue", afterMs: HOLDER_CHECK_MS };
     await this.#requeueOnConflict(writeVipCondition(this.#deps.api, vip, condition, this.#deps.clock.wallMs()));
     return DONE;
   }

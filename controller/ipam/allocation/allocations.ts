@@ -1,7 +1,7 @@
 /**
  * The allocation state: which addresses are in use, and by which Services. A Service "claims" each address that its
- * status lists. An address is in use if it has a VirtualIP, if its VirtualIP is being created, or if a Service claims
- * it.
+ * status lists. An address is in use if it has a VirtualIP, if its VirtualIP is being created, if a Service claims it,
+ * or if it is the successor of an address that a Service still has.
  *
  * `key` is a Service's `namespace/name`.
  *
@@ -14,10 +14,20 @@ import type { Labels } from "../../../lib/model/meta.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
+import { isInPrefix, suffixOf } from "../pools/dynamic-ipv6.ts";
 import { type ActivePool, hasAddress } from "../pools/pools.ts";
-import { type Allocator, buildAllocator, findPoolSpace, markFree, markUsed, type PoolOrder } from "./allocator.ts";
+import {
+  type Allocator,
+  buildAllocator,
+  findPoolSpace,
+  markFree,
+  markUsed,
+  type PoolOrder,
+  poolOf,
+} from "./allocator.ts";
 import { type PoolUsage, updatePoolUsage } from "./pool-usage.ts";
 import { claimedIps, publishedAddresses } from "./published.ts";
+import { expandRequests, successorOfVip } from "./successors.ts";
 import { familyOfVipName, ipOfVipName, knownForeignMac } from "./vips.ts";
 
 export interface Allocations {
@@ -27,7 +37,7 @@ export interface Allocations {
   unrequested: Allocator;
   /** The specific addresses that each Service requests, by `namespace/name`. Bounded by the number of Services. */
   readonly requests: Map<string, readonly Ip[]>;
-  /** The Services that request an address, by VirtualIP name. */
+  /** The Services that request an address or a suffix, by VirtualIP name. */
   readonly requesters: NameIndex;
   /**
    * VirtualIPs by name, including those being deleted. This map and the three below are bounded by the number of
@@ -49,6 +59,8 @@ export interface Allocations {
    * concurrent reconciles.
    */
   readonly pendingWrites: Map<string, readonly PendingVip[]>;
+  /** The names of the VirtualIPs in an earlier IPv6 prefix, by the VirtualIP name of their successor. */
+  readonly predecessors: NameIndex;
   /** VirtualIP names by sharing key. */
   readonly vipsBySharingKey: NameIndex;
   /**
@@ -137,6 +149,7 @@ export function createAllocations(): Allocations {
     pendingWrites: new Map(),
     poolUsage: new Map(),
     poolOrderCache: new Map(),
+    predecessors: new Map(),
     vipsBySharingKey: new Map(),
     sharers: new Map(),
     vipsByForeignMac: new Map(),
@@ -153,13 +166,16 @@ export function setPools(allocations: Allocations, pools: readonly ActivePool[])
     pools,
     [...names].map((name) => ipOfVipName(name)).filter((ip) => ip !== undefined),
   );
-  allocations.unrequested = [...allocations.requests.values()].flat().reduce(markUsed, allocations.allocator);
+  const requested = expandRequests(allocations.allocator, [...allocations.requests.values()].flat());
+  allocations.unrequested = requested.reduce(markUsed, allocations.allocator);
+  allocations.predecessors.clear();
+  for (const [name, vip] of allocations.vips) reserveSuccessor(allocations, name, undefined, vip);
   allocations.poolOrderCache.clear();
   for (const usage of allocations.poolUsage.values()) usage.outsidePool.clear();
   for (const vip of allocations.vips.values()) trackIfOutsidePool(allocations, vip);
 }
 
-/** Records the current state of a VirtualIP, or undefined once it is gone. Returns true if its address is now free. */
+/** Records the current state of a VirtualIP, or undefined once it is gone. Returns true if an address is now free. */
 export function setVip(allocations: Allocations, name: string, vip: VirtualIP | undefined): boolean {
   const before = allocations.vips.get(name);
   for (const service of before?.services ?? []) removeFromIndex(allocations.vipsByService, serviceKey(service), name);
@@ -182,7 +198,22 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
     if (!remaining.has(key))
       setWithEviction(allocations.previousVips, `${familyOfVipName(name)} ${key}`, name, MAX_PREVIOUS_VIPS);
   }
-  return syncAllocators(allocations, name);
+  const isSuccessorFree = reserveSuccessor(allocations, name, before, vip);
+  return syncAllocators(allocations, name) || isSuccessorFree;
+}
+
+/** Keeps a VirtualIP's successor from other Services. Returns true if one that was reserved is now free. */
+function reserveSuccessor(allocations: Allocations, name: string, before?: VirtualIP, after?: VirtualIP): boolean {
+  const [old, current] = [before, after].map((vip) => {
+    const successor = successorOfVip(allocations.allocator, vip);
+    return successor && virtualIpName(successor);
+  });
+  if (old !== undefined) removeFromIndex(allocations.predecessors, old, name);
+  if (current !== undefined) {
+    addToIndex(allocations.predecessors, current, name);
+    syncAllocators(allocations, current);
+  }
+  return old !== undefined && syncAllocators(allocations, old);
 }
 
 /** Records the addresses that the Service's status claims. Returns true if an address became free. */
@@ -211,13 +242,13 @@ export function setService(allocations: Allocations, key: string, service: Servi
 
 /** Records the specific addresses that the Service requests, so that other Services get them only as a last resort. */
 export function setRequests(allocations: Allocations, key: string, ips: readonly Ip[]): void {
-  const before = (allocations.requests.get(key) ?? []).map(virtualIpName);
-  const after = ips.map(virtualIpName);
+  const before = allocations.requests.get(key) ?? [];
   if (ips.length === 0) allocations.requests.delete(key);
   else allocations.requests.set(key, ips);
-  for (const name of before) removeFromIndex(allocations.requesters, name, key);
-  for (const name of after) addToIndex(allocations.requesters, name, key);
-  for (const name of new Set([...before, ...after])) syncAllocators(allocations, name);
+  for (const ip of before) removeFromIndex(allocations.requesters, virtualIpName(ip), key);
+  for (const ip of ips) addToIndex(allocations.requesters, virtualIpName(ip), key);
+  const affected = expandRequests(allocations.allocator, [...before, ...ips]).map(virtualIpName);
+  for (const name of new Set(affected)) syncAllocators(allocations, name);
 }
 
 /** Records the Service's sharing properties, or undefined if it does not share. Returns true if they changed. */
@@ -324,10 +355,12 @@ function compareClaims(left: StatusClaim, right: StatusClaim): number {
 function syncAllocators(allocations: Allocations, name: string): boolean {
   const ip = ipOfVipName(name);
   if (ip === undefined) return false;
-  const inUse = allocations.vips.has(name) || allocations.claims.has(name) || allocations.creating.has(name);
+  const { vips, claims, creating, predecessors, requesters } = allocations;
+  const inUse = vips.has(name) || claims.has(name) || creating.has(name) || predecessors.has(name);
   const before = allocations.allocator;
   allocations.allocator = inUse ? markUsed(before, ip) : markFree(before, ip);
-  const isUsedOrRequested = inUse || allocations.requesters.has(name);
+  const isSuffixRequested = isInPrefix(poolOf(before, ip)?.dynamic, ip) && requesters.has(virtualIpName(suffixOf(ip)));
+  const isUsedOrRequested = inUse || requesters.has(name) || isSuffixRequested;
   allocations.unrequested = isUsedOrRequested
     ? markUsed(allocations.unrequested, ip)
     : markFree(allocations.unrequested, ip);

@@ -2,16 +2,20 @@
  * Warnings about an address that stays assigned to its Service despite a problem. Events and the CLI commands
  * `kubectl berth explain` and `doctor` use the same texts.
  */
+import { formatIp } from "../../../lib/address/ip.ts";
 import { isProblemCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { clusterUseOf } from "../allocation/allocator.ts";
+import { successorOfVip } from "../allocation/successors.ts";
 import { familyOfVipName, ipOfVipName } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
+import { hasSuffix, lacksPrefix, suffixOf } from "../pools/dynamic-ipv6.ts";
 import { isMovingToOtherPool, isOutsidePool } from "../rules/pool-source.ts";
 import { RENUMBER_ANNOTATION, requestsSpecificAddress } from "../rules/requests.ts";
 import type { Notice } from "./effects.ts";
+import { isMovingToNewPrefix } from "./prefix-change.ts";
 
 /** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */
 export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
@@ -19,8 +23,16 @@ export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice
   // No warning is needed if the next reconcile will reassign the VirtualIP, with the same address, to another pool.
   if (vip.services.length === 0 || !isOutsidePool(vip, context) || isMovingToOtherPool(vip, serviceOf, allocations))
     return undefined;
+  const dynamic = pools.get(vip.pool)?.effectiveConfig?.dynamic;
+  const ip = ipOfVipName(vip.meta.name);
+  // The address will be in the pool again, or be replaced, without the user's help.
+  if (isMovingToNewPrefix(vip, context) || (ip && lacksPrefix(dynamic) && hasSuffix(dynamic, ip))) return undefined;
   const deleted = pools.has(vip.pool) ? "" : ", which was deleted";
-  const remedy = remedyFor(vip, context, `run kubectl berth renumber ${vip.pool}`);
+  const successor = successorOfVip(allocations.allocator, vip);
+  const remedy =
+    successor === undefined
+      ? remedyFor(vip, context, `run kubectl berth renumber ${vip.pool}`)
+      : `the IPv6 prefix changed, but the Service requests the full address. To follow the prefix, request the suffix ${formatIp(suffixOf(successor))}`;
   return {
     reason: "AddressOutsidePool",
     message: `${vip.address} is no longer in IPPool "${vip.pool}"${deleted}: ${remedy}`,

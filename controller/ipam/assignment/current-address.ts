@@ -15,7 +15,7 @@
  * (`join` or `create`).
  *
  * An address that now belongs to another Service is skipped. An address that satisfies the Service's request is
- * preferred to one that does not.
+ * preferred to one that does not. An address in an earlier IPv6 prefix of its pool is replaced by its successor.
  */
 
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
@@ -33,6 +33,7 @@ import {
   type PublishedAddress,
   publishedAddresses,
 } from "../allocation/published.ts";
+import { findSuccessor } from "../allocation/successors.ts";
 import type { PlanContext } from "../context.ts";
 import { findReservedAddress } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "../rules/pool-rules.ts";
@@ -40,8 +41,9 @@ import type { InheritedPoolSettings } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
+import { followPrefix } from "./prefix-change.ts";
 import type { Problem } from "./problems.ts";
-import type { CurrentAddress } from "./service-address.ts";
+import { type CurrentAddress, poolNameOf } from "./service-address.ts";
 
 /** The decision for one IP family of a Service. */
 export type FamilyDecision = {
@@ -86,7 +88,8 @@ export function findCurrentAddress(
   family: Family,
   request: AddressRequest | undefined,
 ): CurrentAddress | undefined {
-  const found = listPossibleAddresses(context, service, family, sharingKeyOf(service));
+  const possible = listPossibleAddresses(context, service, family, sharingKeyOf(service));
+  const found = possible.map((current) => followPrefix(context, service, current));
   if (request === undefined) return found[0];
   const satisfying = found.filter((current) => satisfiesRequest(context, service, current, family, request));
   const renumbered =
@@ -281,13 +284,13 @@ export function detectSharingConflict(
 }
 
 /**
- * Whether another Service is creating the VirtualIP of one of this Service's published addresses. This Service must
- * wait until the VirtualIP exists to find out whether it can join.
+ * Whether another Service is creating the VirtualIP of one of this Service's published addresses, or of its successor.
+ * This Service must wait until the VirtualIP exists to find out whether it can join.
  */
 export function isVipBeingCreatedByOther(context: PlanContext, service: Service): boolean {
   const key = serviceKey(service.meta);
-  return publishedAddresses(service).some(({ ip }) => {
-    const owner = ownerOf(context.allocations, ip);
+  return publishedAddresses(service).some(({ ip, pool }) => {
+    const owner = ownerOf(context.allocations, findSuccessor(context.allocations.allocator, ip, pool) ?? ip);
     return owner.type === "creating" && owner.key !== key;
   });
 }
@@ -330,9 +333,10 @@ export function fulfilledRenumber(
 }
 
 /**
- * Whether the Service can stay on this address. Editing a pool never forces a change. Only two things do:
+ * Whether the Service can stay on this address. Editing a pool never forces a change. Only these things do:
  * - The Service explicitly requests another address or pool.
  * - A foreign host is found using the address before any node has announced it. The address is then quarantined.
+ * - The pool's IPv6 prefix has changed.
  */
 export function satisfiesRequest(
   context: PlanContext,
@@ -343,11 +347,12 @@ export function satisfiesRequest(
 ): boolean {
   const ip = request.ips.get(family);
   if (ip !== undefined) return sameIp(ip, current.ip);
+  if (findSuccessor(context.allocations.allocator, current.ip, poolNameOf(current)) !== undefined) return false;
   const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
   if (request.renumber !== "" && fulfilledRenumber(service, current.ip, entry, request) !== request.renumber)
     return false;
   if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return false;
   if (request.pools === undefined || current.type === "await") return true;
-  const named = request.pools.includes(current.type === "create" ? current.pool.name : current.vip.pool);
+  const named = request.pools.includes(poolNameOf(current));
   return named || request.pools.includes(poolOf(context.allocations.allocator, current.ip)?.name ?? "");
 }

@@ -11,7 +11,7 @@ import { SERVICE_FINALIZER } from "../../../lib/model/meta.ts";
 import { type Ingress, type Service, serviceKey } from "../../../lib/model/service.ts";
 import { truncateToBytes } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
-import type { Result } from "../../../lib/runtime/result.ts";
+import { ok, type Result } from "../../../lib/runtime/result.ts";
 import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
 import {
@@ -39,6 +39,8 @@ import {
 } from "./current-address.ts";
 import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
 import { decideFamilies, keepCurrentAddresses } from "./families.ts";
+import { prefixChangeWarnings } from "./prefix-change.ts";
+import { resolveSuffix } from "./suffix-request.ts";
 import {
   externalIpNotices,
   lostAddressWarnings,
@@ -96,7 +98,8 @@ function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
 
 function planAssignment(service: Service, stale: readonly VirtualIP[], input: PlanInput): Plan {
   const { context, wallMs } = input;
-  const request = parseRequest(service);
+  const parsed = parseRequest(service);
+  const request = parsed.ok ? ok(resolveSuffix(context, service, parsed.value)) : parsed;
   // If another Service with the same sharing key is being assigned an address, wait: this one may be able to join it.
   const sharingKey = sharingKeyOf(service) ?? "";
   const joinsSoon =
@@ -110,7 +113,8 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
   const waiting = planWaitForPool(service, decisions, input);
   if (waiting !== undefined) return waiting;
   const validRequest = request.ok ? request.value : undefined;
-  const ingress = decisions.flatMap((decision) => (decision.type === "none" ? [] : [ingressOf(formatIp(decision.ip))]));
+  const assigned = decisions.flatMap((decision) => (decision.type === "none" ? [] : [decision.ip]));
+  const ingress = assigned.map((ip) => ingressOf(formatIp(ip)));
   const kept = new Set(
     decisions.map((decision) => (decision.type === "keep" || decision.type === "join" ? decision.vip.meta.name : "")),
   );
@@ -131,6 +135,7 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
   const effects: Effect[] = [
     ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
+    ...prefixChangeWarnings(context, service, assigned),
     ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
     ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),

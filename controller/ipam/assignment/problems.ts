@@ -1,19 +1,21 @@
 /** Explains why a Service has no address, in messages that the user can act on. */
 
-import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
+import { type Family, formatIp, type Ip, virtualIpName } from "../../../lib/address/ip.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { ownerOf, vipsOfService } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
-import { isBeingReleased } from "../allocation/vips.ts";
+import { expandRequests } from "../allocation/successors.ts";
+import { formatServices, isBeingReleased } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
+import { isSuffix, lacksPrefix, NO_PREFIX_TEXT, suffixOf, withCurrentPrefix } from "../pools/dynamic-ipv6.ts";
 import { overlap, runs } from "../pools/interval-set.ts";
 import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, type PoolEntry } from "../pools/pools.ts";
 import { NODE_PORT_HINT } from "../pools/reserved-addresses.ts";
-import { quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
+import { poolForSuffix, quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
 import { annotationName, POOL_ANNOTATIONS, parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
 
@@ -87,8 +89,11 @@ export function explainRequestedIp(
 ): Problem | undefined {
   const pool = poolOf(context.allocations.allocator, ip);
   if (isSubnetRouterAnycast(ip)) return reservedProblem(ip, describeAnycastAddress(ip));
-  if (pool === undefined)
+  if (pool === undefined) {
+    const suffixPool = isSuffix(ip) ? poolForSuffix(context, service, ip, requestedPools) : undefined;
+    if (suffixPool !== undefined) return noPrefixProblem(suffixPool);
     return { reason: "AddressNotInPool", message: explainNotInAnyPool(context, service, ip, requestedPools) };
+  }
   if (requestedPools !== undefined && !requestedPools.includes(pool.name)) {
     const message = `${formatIp(ip)} belongs to IPPool "${pool.name}", not to the requested ${requestedPools.join(" or ")}. Request either the address or the pool`;
     return { reason: "AddressNotInPool", message };
@@ -100,7 +105,7 @@ function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey
   const owner = ownerOf(context.allocations, ip);
   switch (owner.type) {
     case "nobody":
-      return undefined;
+      return explainReservedSuccessor(context, service, ip);
     case "vip": {
       const { quarantine } = owner.vip;
       if (quarantine !== undefined) {
@@ -123,6 +128,14 @@ function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey
   }
 }
 
+function explainReservedSuccessor({ allocations }: PlanContext, service: Service, ip: Ip): Problem | undefined {
+  const [name = ""] = allocations.predecessors.get(virtualIpName(ip)) ?? [];
+  const vip = allocations.vips.get(name);
+  if (vip === undefined || vip.services.some(({ uid }) => uid === service.meta.uid)) return undefined;
+  const message = `${formatIp(ip)} is reserved for ${formatServices(vip)}, which has ${vip.address} in an earlier prefix`;
+  return { reason: "AddressInUse", message };
+}
+
 /**
  * The remedy for two Services that request each other's address, or "" if that is not the case. They would wait for
  * ever, because a Service gives up its address only once it has the new one.
@@ -132,7 +145,8 @@ function swapDeadlockHint({ allocations, serviceOf }: PlanContext, service: Serv
   for (const key of vip.services.map(serviceKey)) {
     const other = serviceOf?.(key);
     const request = other && parseRequest(other);
-    const requested = request?.ok === true ? [...request.value.ips.values()].map(formatIp) : [];
+    const ips = request?.ok === true ? [...request.value.ips.values()] : [];
+    const requested = expandRequests(allocations.allocator, ips).map(formatIp);
     const otherAddresses = vipsOfService(allocations, key).map((vip) => vip.address);
     const address = requested.find((ip) => own.includes(ip) && !otherAddresses.includes(ip));
     if (address !== undefined)
@@ -177,6 +191,7 @@ function explainNamedPool(context: PlanContext, service: Service, family: Family
   if (entry === undefined) return { reason: "PoolNotFound", message: poolNotFoundMessage(service, name) };
   const pool = findPoolSpace(context.allocations.allocator, name)?.pool;
   if (entry.effectiveConfig === undefined || pool === undefined) return poolNotReadyProblem(name, entry);
+  if (family === 6 && lacksPrefix(pool.dynamic)) return ruleProblem(context, service, pool) ?? noPrefixProblem(pool);
   if (pool.allocatable[family] === undefined) {
     const specHasAddresses = specHasFamily(entry.effectiveConfig, family);
     if (specHasAddresses)
@@ -232,6 +247,10 @@ function explainAutoAssignPools(context: PlanContext, service: Service, family: 
   const { allocations, pools } = context;
   if (pools.size === 0)
     return { reason: "NoPool", message: "No IPPool found. Create one with free addresses from your network" };
+  const withoutPrefix = allocations.allocator.pools.find(
+    (pool) => lacksPrefix(pool.dynamic) && pool.autoAssign && ruleProblem(context, service, pool) === undefined,
+  );
+  if (family === 6 && withoutPrefix !== undefined) return noPrefixProblem(withoutPrefix);
   const autoAssignPools = allocations.allocator.pools.filter((pool) => pool.autoAssign && pool.allocatable[family]);
   const refusals = autoAssignPools.flatMap((pool) => explainRulesOrQuota(context, service, family, pool) ?? []);
   const full = autoAssignPools.filter((pool) => explainRulesOrQuota(context, service, family, pool) === undefined);
@@ -280,11 +299,24 @@ function explainNotInAnyPool(
 ): string {
   const missing = requestedPools?.find((name) => !context.pools.has(name));
   if (missing !== undefined) return poolNotFoundMessage(service, missing);
+  if (isSuffix(ip)) {
+    const where = requestedPools === undefined ? "any IPPool" : `IPPool ${requestedPools.join(" or ")}`;
+    return `${formatIp(ip)} is not among the suffixes of ${where}. Add it to spec.dynamicIPv6.suffixes, or request a different suffix or a full address`;
+  }
+  const dynamicPool = context.allocations.allocator.pools.find(
+    ({ dynamic }) => (withCurrentPrefix(dynamic, ip)?.value ?? ip.value) !== ip.value,
+  );
+  if (dynamicPool !== undefined)
+    return `${formatIp(ip)} is not in the current prefix of IPPool "${dynamicPool.name}". To follow the prefix, request the suffix ${formatIp(suffixOf(ip))}`;
   return `${formatIp(ip)} is not in any IPPool. Add it to one (check that spec.excluded and spec.avoidBuggyIPs do not exclude it), or request a different address`;
 }
 
 function poolNotFoundMessage(service: Service, name: string): string {
   return `IPPool "${name}" not found. Create it, or fix the ${annotationName(service, POOL_ANNOTATIONS)} annotation`;
+}
+
+function noPrefixProblem({ name }: ActivePool): Problem {
+  return { reason: "PoolNotReady", message: `IPPool "${name}" ${NO_PREFIX_TEXT}` };
 }
 
 function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {

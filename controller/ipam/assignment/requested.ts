@@ -5,6 +5,7 @@
 import type { Family } from "../../../lib/address/ip.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { type Choice, chooseAddresses, isFree, type PoolSpace, poolOf } from "../allocation/allocator.ts";
+import { expandRequests } from "../allocation/successors.ts";
 import type { PlanContext } from "../context.ts";
 import { poolOrderFor, remainingQuota } from "../rules/pool-rules.ts";
 import type { AddressRequest } from "../rules/requests.ts";
@@ -52,8 +53,8 @@ export function findRequestedBySharer(
   if (sharingKey === "") return undefined;
   const { allocator, requests } = context.allocations;
   for (const [other, ips] of requests) {
-    const ip = ips.find((requested) => requested.family === family);
-    if (ip === undefined || !canShareWith(context, service, sharingKey, other, ip) || !isFree(allocator, ip)) continue;
+    const ip = expandRequests(allocator, ips).find((one) => one.family === family && isFree(allocator, one));
+    if (ip === undefined || !canShareWith(context, service, sharingKey, other, ip)) continue;
     const pool = poolOf(allocator, ip);
     if (pool === undefined || (pools === undefined && !pool.autoAssign)) continue;
     if (explainRequestedIp(context, service, ip, pools, sharingKey) === undefined) return { type: "create", ip, pool };

@@ -7,9 +7,15 @@ export type CurrentAddress =
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
   /**
    * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
-   * so that clients may be using it.
+   * so that clients may be using it. `predecessor` is the VirtualIP that it replaces after a change of IPv6 prefix.
    */
-  | { readonly type: "create"; readonly ip: Ip; readonly pool: InheritedPoolSettings; readonly inUseBefore?: true }
+  | {
+      readonly type: "create";
+      readonly ip: Ip;
+      readonly pool: InheritedPoolSettings;
+      readonly inUseBefore?: true;
+      readonly predecessor?: VirtualIP | undefined;
+    }
   /**
    * The VirtualIP exists, and the Service must be added to it: it shares the address, or was removed from the
    * VirtualIP.
@@ -20,3 +26,8 @@ export type CurrentAddress =
    * gone.
    */
   | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
+
+/** The pool that the address was, or is being, assigned from. */
+export function poolNameOf(address: CurrentAddress): string {
+  return address.type === "create" ? address.pool.name : address.vip.pool;
+}

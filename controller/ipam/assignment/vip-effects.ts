@@ -26,13 +26,14 @@ export function planVipWrite(
   const sharingKey = sharingKeyOf(service);
   switch (decision.type) {
     case "create": {
-      const { ip, pool, inUseBefore } = decision;
-      const services = [buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request))];
+      const { ip, pool, inUseBefore, predecessor } = decision;
+      const entry = buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request));
+      const moved = predecessor && buildVipSpec(predecessor, service, entry, sharingKey, context);
       const spec = {
         address: formatIp(ip),
         pool: pool.name,
-        services,
-        sharingKey,
+        services: moved?.services ?? [entry],
+        sharingKey: moved?.sharingKey ?? sharingKey,
         inUseBefore,
         ...inheritedSettings(pool),
       };
@@ -63,7 +64,10 @@ export function notSharedWarnings(
   context: PlanContext,
 ): readonly Effect[] {
   const newAddresses = decisions.filter(
-    (decision) => decision.type === "create" && !claimedIps(service).some((ip) => sameIp(ip, decision.ip)),
+    (decision) =>
+      decision.type === "create" &&
+      decision.predecessor === undefined &&
+      !claimedIps(service).some((ip) => sameIp(ip, decision.ip)),
   );
   return explainNotShared(newAddresses, service, request, context).map((notice) => ({ type: "warn", ...notice }));
 }

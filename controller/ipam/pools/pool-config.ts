@@ -4,6 +4,7 @@ import { checkUsableRange, formatRange, type IpRange, rangesOverlap } from "../.
 import { parseRanges } from "../../../lib/address/user-input.ts";
 import { type IPPoolSpec, type PoolSettings, poolSettings } from "../../../lib/model/ip-pool.ts";
 import { checkRoutes } from "./bgp-routes.ts";
+import { type DynamicIPv6, expandRanges, lacksPrefix, NO_PREFIX_TEXT, parseDynamicIPv6 } from "./dynamic-ipv6.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
 /** A set of addresses for each IP family. */
@@ -14,14 +15,16 @@ export interface AddressSets {
 
 export interface PoolConfig extends PoolSettings {
   readonly name: string;
-  /** `spec.addresses` without the addresses that are never allocated. */
+  /** `spec.addresses` and the expanded suffixes, without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
+  /** Absent unless the pool has `spec.dynamicIPv6`. */
+  readonly dynamic?: DynamicIPv6 | undefined;
   /**
    * Describes the subnet-router anycast addresses that `allocatable` omits: one text for each, or a single text with
    * their count if there are more than MAX_ANYCAST_PER_MESSAGE.
    */
   readonly omittedDescriptions: readonly string[];
-  /** spec.addresses in canonical text, for the status. */
+  /** The ranges in canonical text, for the status. */
   readonly text: string;
 }
 
@@ -34,6 +37,8 @@ type PoolProblemReason =
   /** An entry of `spec.bgp.routes` is invalid. */
   | "InvalidRoute"
   | "Empty"
+  /** `spec.dynamicIPv6` has no prefix yet. */
+  | "NoIPv6Prefix"
   /** Two ranges of this pool overlap. */
   | "Duplicate"
   /** The pool overlaps another pool, which takes precedence. */
@@ -60,7 +65,10 @@ export interface CompiledPool {
   /** Undefined if the spec is invalid. */
   readonly config: PoolConfig | undefined;
   readonly problems: readonly PoolProblem[];
-  /** `spec.addresses` as one string. Valid ranges are normalised, and invalid ones appear as written. */
+  /**
+   * `spec.addresses` and the suffixes as one string. Valid ranges are normalised, and invalid ones appear as written.
+   * The suffixes are expanded once there is a prefix.
+   */
   readonly addresses: string;
 }
 
@@ -89,15 +97,20 @@ export function isSuspicious(reason: PoolProblemReason): boolean {
   return reason === "PodCIDROverlap" || reason === "NodeSubnetOverlap";
 }
 
-export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
+/** `ipv6Prefix` is the pool's `status.ipv6Prefix`. */
+export function compilePool(name: string, pool: IPPoolSpec, ipv6Prefix?: string): CompiledPool {
+  const { dynamic, problems: dynamicProblems } = compileDynamicIPv6(pool, ipv6Prefix);
   const addresses = pool.addresses.map((text, index) => parseItem(`spec.addresses[${index}]`, text, true));
   const excluded = pool.excluded.map((text, index) => parseItem(`spec.excluded[${index}]`, text, false));
   const problems = [...addresses, ...excluded].flatMap((parsed) =>
     parsed.problem === undefined ? [] : [parsed.problem],
   );
-  const ranges = addresses.flatMap((parsed) => parsed.ranges);
-  const addressesText = addresses.map((parsed) => parsed.text).join(",");
-  problems.push(...duplicateProblems(ranges));
+  const staticRanges = addresses.flatMap((parsed) => parsed.ranges);
+  const expanded = expandRanges(dynamic, dynamic?.suffixes ?? []);
+  const ranges = [...staticRanges, ...expanded];
+  const dynamicTexts = (expanded.length > 0 ? expanded : (dynamic?.suffixes ?? [])).map(formatRange);
+  const addressesText = [...addresses.map((parsed) => parsed.text), ...dynamicTexts].join(",");
+  problems.push(...dynamicProblems, ...duplicateProblems(staticRanges));
   if (pool.avoidBuggyIPs && size(addAll(undefined, ofFamily(ranges, 4))) > MAX_AVOID_BUGGY_SIZE) {
     problems.push({
       reason: "TooLarge",
@@ -105,7 +118,7 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
         "spec.avoidBuggyIPs: not supported for pools with more IPv4 addresses than a /8. Split the pool, or set it to false",
     });
   }
-  const excludedRanges = excluded.flatMap((parsed) => parsed.ranges);
+  const excludedRanges = excluded.flatMap(({ ranges }) => [...ranges, ...expandRanges(dynamic, ranges)]);
   const afterExclusions = {
     4: subtractRanges(ofFamily(ranges, 4), ofFamily(excludedRanges, 4)),
     6: subtractRanges(ofFamily(ranges, 6), ofFamily(excludedRanges, 6)),
@@ -116,12 +129,14 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
   const buggy = pool.avoidBuggyIPs ? buggyRuns(ofFamily(ranges, 4)) : [];
   const allocatable = { 4: removeAll(afterExclusions[4], buggy), 6: withoutAnycastAddresses(afterExclusions[6]) };
   const isEmpty = size(allocatable[4]) + size(allocatable[6]) === 0n;
-  if (isEmpty) problems.push(...emptyPoolProblems(afterExclusions));
+  if (isEmpty && !lacksPrefix(dynamic)) problems.push(...emptyPoolProblems(afterExclusions));
+  if (lacksPrefix(dynamic)) problems.push({ reason: "NoIPv6Prefix", message: `spec.dynamicIPv6 ${NO_PREFIX_TEXT}` });
   return {
     config: {
       name,
       ...poolSettings(pool),
       allocatable,
+      dynamic,
       text: ranges.map(formatRange).join(","),
       // For an empty pool, the Empty problem already says this.
       omittedDescriptions: isEmpty ? [] : describeAnycastAddresses(afterExclusions[6]),
@@ -129,6 +144,21 @@ export function compilePool(name: string, pool: IPPoolSpec): CompiledPool {
     problems,
     addresses: addressesText,
   };
+}
+
+function compileDynamicIPv6(
+  pool: IPPoolSpec,
+  ipv6Prefix: string | undefined,
+): { readonly dynamic?: DynamicIPv6; readonly problems: readonly PoolProblem[] } {
+  if (pool.dynamicIPv6 === undefined) return { problems: [] };
+  if (pool.bgp !== undefined) {
+    const message = "spec.dynamicIPv6: must not be combined with spec.bgp. Use a separate pool for BGP";
+    return { problems: [{ reason: "InvalidRoute", message }] };
+  }
+  const parsed = parseDynamicIPv6(pool.dynamicIPv6, ipv6Prefix);
+  return parsed.ok
+    ? { dynamic: parsed.value, problems: [] }
+    : { problems: [{ reason: "InvalidRange", message: parsed.reason }] };
 }
 
 /** One parsed item of `spec.addresses` or `spec.excluded`. */

@@ -73,25 +73,20 @@ export function setPool(pools: Pools, name: string, pool: IPPool | undefined): P
     return next;
   }
   const before = pools.get(name);
-  const isSpecUnchanged = before !== undefined && sameSpec(before.pool, pool);
+  const { ipv6Prefix } = pool.status;
+  const isUnchanged =
+    before !== undefined && sameSpec(before.pool, pool) && before.pool.status.ipv6Prefix === ipv6Prefix;
   // The previous leader may have stored the last valid spec after this process first read the pool.
-  if (isSpecUnchanged && (before.effectiveConfig !== undefined || pool.lastValid === undefined)) {
+  if (isUnchanged && (before.effectiveConfig !== undefined || pool.lastValid === undefined)) {
     return next.set(name, { ...before, pool });
   }
-  const compiled = compilePool(name, pool);
+  const compiled = compilePool(name, pool, ipv6Prefix);
   if (compiled.config !== undefined)
     return next.set(name, { pool, compiled, effectiveConfig: compiled.config, fallbackSpec: undefined });
-  const isSameObject = before?.pool.meta.uid === pool.meta.uid;
-  if (isSameObject && before.effectiveConfig !== undefined) {
-    return next.set(name, {
-      pool,
-      compiled,
-      effectiveConfig: before.effectiveConfig,
-      fallbackSpec: before.fallbackSpec ?? before.pool,
-    });
-  }
-  const effectiveConfig = pool.lastValid && compilePool(name, pool.lastValid).config;
-  return next.set(name, { pool, compiled, effectiveConfig, fallbackSpec: effectiveConfig && pool.lastValid });
+  const isRemembered = before?.pool.meta.uid === pool.meta.uid && before.effectiveConfig !== undefined;
+  const fallbackSpec = isRemembered ? (before.fallbackSpec ?? before.pool) : pool.lastValid;
+  const effectiveConfig = fallbackSpec && compilePool(name, fallbackSpec, ipv6Prefix).config;
+  return next.set(name, { pool, compiled, effectiveConfig, fallbackSpec: effectiveConfig && fallbackSpec });
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The rules for which Services may use a pool (namespaces and selectors), and how many addresses they may have (quota).
  */
-import type { Family } from "../../../lib/address/ip.ts";
+import type { Family, Ip } from "../../../lib/address/ip.ts";
 import type { Labels } from "../../../lib/model/meta.ts";
 import { type LabelSelector, matchesSelector } from "../../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
@@ -9,6 +9,7 @@ import { type Allocations, vipsOfService } from "../allocation/allocations.ts";
 import type { Allocator, PoolOrder, PoolSpace } from "../allocation/allocator.ts";
 import { createBitSet, intersection } from "../allocation/bit-set.ts";
 import { familyOfVipName } from "../allocation/vips.ts";
+import { hasSuffix } from "../pools/dynamic-ipv6.ts";
 import type { PoolConfig } from "../pools/pool-config.ts";
 import type { ActivePool } from "../pools/pools.ts";
 import { quotaUsage } from "./quota-usage.ts";
@@ -91,6 +92,21 @@ export function poolOrderFor(
   const cached = poolOrderCache.get(namespace) ?? autoAssignOrderFor(context, namespace);
   poolOrderCache.set(namespace, cached);
   return filterByLabels(allocator, cached, labels);
+}
+
+/**
+ * The pool from which the Service gets a requested suffix: the first that has the suffix and allows the Service, or
+ * else the first that has it. That pool may have no prefix yet, which is no reason to use another network's.
+ */
+export function poolForSuffix(
+  context: RuleContext,
+  service: Service,
+  suffix: Ip,
+  requestedPools: readonly string[] | undefined,
+): ActivePool | undefined {
+  const all = context.allocations.allocator.pools.filter(({ dynamic }) => hasSuffix(dynamic, suffix));
+  const pools = requestedPools?.flatMap((name) => all.filter((pool) => pool.name === name)) ?? all;
+  return pools.find((pool) => ruleProblem(context, service, pool) === undefined) ?? pools[0];
 }
 
 /** The autoAssign pools that this namespace may use, before Service selectors are applied. */

@@ -15,7 +15,7 @@ import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
  * only affects Services that name no pool.
  */
 export const POOL_ANNOTATION = "berth.dev/pool";
-/** Addresses, at most one per family. */
+/** Addresses, at most one per family. The IPv6 one can be a suffix (see assignment/suffix-request.ts). */
 export const IPS_ANNOTATION = "berth.dev/ips";
 /** Setting this to any new text requests a different address for the Service, once. */
 export const RENUMBER_ANNOTATION = "berth.dev/renumber";
