@@ -7,6 +7,7 @@ import type { KubeApi } from "../lib/kube/api.ts";
 import type { Cache } from "../lib/kube/informer.ts";
 import { DONE, type Outcome } from "../lib/kube/reconcile-loop.ts";
 import type { PeerWithStatus } from "../lib/model/bgp/peer.ts";
+import { REPORT_IPV6_PREFIXES_ANNOTATION } from "../lib/model/ipv6-prefixes.ts";
 import { NEXT_ADDRESSES_ANNOTATION } from "../lib/model/next-addresses.ts";
 import type { VirtualIP } from "../lib/model/virtual-ip.ts";
 import { assertNever } from "../lib/runtime/errors.ts";
@@ -154,7 +155,8 @@ export class Controller {
     if (!this.#active) return undefined;
     // An empty list disables probing. It replaces an earlier leader's list, and speakers of every version understand it.
     const toProbe = probeFreeAddresses ? formatNextAddresses(this.#cluster.planContext().allocations) : "[]";
-    return { [NEXT_ADDRESSES_ANNOTATION]: toProbe };
+    const reportPrefixes = this.#dynamicPools().length > 0 ? { [REPORT_IPV6_PREFIXES_ANNOTATION]: "true" } : {};
+    return { [NEXT_ADDRESSES_ANNOTATION]: toProbe, ...reportPrefixes };
   }
 
   /** Housekeeping; call it every ten seconds. */
@@ -165,6 +167,8 @@ export class Controller {
     if (!this.#active) return;
     this.#cluster.sweep(now);
     if (this.#services.poolSettling.expire(now)) this.#enqueue({ type: "retry-all-pending" });
+    // The choice of a prefix also depends on Lease expiry and Node labels, which enqueue no pool.
+    for (const name of this.#dynamicPools()) this.#enqueue({ type: "pool", name });
     this.#reminders.sweep(now);
   }
 
@@ -198,6 +202,13 @@ export class Controller {
 
   #enqueue(key: QueueKey): void {
     if (key.type !== "pool" || !this.#poolStatus.isPostponed(key.name)) this.#deps.addToQueue(queueKeys.format(key));
+  }
+
+  /** The names of the pools that follow an IPv6 prefix. */
+  #dynamicPools(): readonly string[] {
+    return [...this.pools].flatMap(([name, { effectiveConfig }]) =>
+      effectiveConfig?.dynamic === undefined ? [] : name,
+    );
   }
 
   #mayWrite(): boolean {

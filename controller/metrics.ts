@@ -40,6 +40,12 @@ export const quarantined = gauge(
   "Addresses temporarily not allocated because a host outside the cluster uses them",
   ["pool"],
 );
+export const prefixAdvertised = gauge(
+  "berth_pool_ipv6_prefix_advertised",
+  "1 if a router advertises the prefix of an IPPool with dynamicIPv6, 0 if not or if the pool has no prefix",
+  ["pool"],
+);
+export const prefixChanges = counter("berth_ipv6_prefix_changes_total", "Changes of an IPPool's IPv6 prefix");
 export const reconcileSeconds = histogram(
   "berth_service_pass_seconds",
   "Duration of a Service reconcile, including writes",

@@ -298,8 +298,8 @@ function nodeFingerprint({ addresses, podCIDRs }: NodeAddressList): string {
   return [...addresses, ...podCIDRs].join();
 }
 
-function leaseFingerprint({ interfacesJson, foreignHostsJson }: RawNodeNetworks): string {
-  return `${interfacesJson} ${foreignHostsJson}`;
+function leaseFingerprint({ interfacesJson, foreignHostsJson, ipv6PrefixesJson = "" }: RawNodeNetworks): string {
+  return `${interfacesJson} ${foreignHostsJson} ${ipv6PrefixesJson}`;
 }
 
 function isPoolDeleting(entry: PoolEntry | undefined): boolean {

@@ -1,4 +1,4 @@
-/** Plans the status of an IPPool: its address counts and the conditions Ready, Mode, Retained and Quarantined. */
+/** Plans the status of an IPPool: its address counts, IPv6 prefix and conditions. */
 
 import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type AnnouncementMode, announcementMode, MODE_NAMES } from "../../lib/model/bgp/rules.ts";
@@ -16,11 +16,13 @@ import { byteLength, joinWithLimit, truncateToBytes } from "../../lib/model/text
 import { type Allocations, vipsOfPool, vipsOutsidePool } from "../ipam/allocation/allocations.ts";
 import { findPoolSpace } from "../ipam/allocation/allocator.ts";
 import { formatServices, ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
+import { PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
 import { size } from "../ipam/pools/interval-set.ts";
 import { isInformational, isSuspicious, type PoolProblem } from "../ipam/pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, isInvalid, type PoolEntry } from "../ipam/pools/pools.ts";
 import { NODE_PORT_HINT, type ReservedAddress } from "../ipam/pools/reserved-addresses.ts";
 import { describeQuarantined } from "../ipam/rules/quarantine.ts";
+import type { PrefixDecision } from "./prefix-tracker.ts";
 
 const READY_CONDITION = "Ready";
 /**
@@ -38,6 +40,7 @@ const MODE_MESSAGES: Readonly<Record<AnnouncementMode, string>> = {
 const RETAINED_CONDITION = "Retained";
 /** Present while addresses of the pool are quarantined. */
 const QUARANTINED_CONDITION = "Quarantined";
+const OPTIONAL_CONDITIONS = [MODE_CONDITION, PREFIX_CONDITION, RETAINED_CONDITION, QUARANTINED_CONDITION];
 const DELETING_MESSAGE =
   "The pool is being deleted and allocates no new addresses. Assigned addresses are kept, and an IPPool that contains them adopts them unchanged";
 const MAX_ITEMS_PER_MESSAGE = 16;
@@ -57,17 +60,26 @@ interface PoolStatusPlan {
   readonly warning: DesiredCondition | undefined;
 }
 
-export function planPoolStatus(entry: PoolEntry, allocations: Allocations, wallMs: number): PoolStatusPlan {
+/** `decision` is absent unless the pool follows an IPv6 prefix. */
+export function planPoolStatus(
+  entry: PoolEntry,
+  allocations: Allocations,
+  wallMs: number,
+  decision?: PrefixDecision,
+): PoolStatusPlan {
   const { pool } = entry;
-  const status = computePoolStatus(entry, allocations);
+  // A pool with no valid spec keeps its prefix until it is fixed.
+  const ipv6Prefix = entry.effectiveConfig === undefined ? pool.status.ipv6Prefix : decision?.prefix;
+  const status = { ...computePoolStatus(entry, allocations), ...(ipv6Prefix === undefined ? {} : { ipv6Prefix }) };
   const ready = readyCondition(entry, allocations);
   const isReadyCurrent = isConditionUpToDate(pool.conditions, ready);
   const optionalConditions = [
     modeCondition(entry),
+    decision?.condition,
     retainedCondition(entry, allocations),
     quarantinedCondition(entry, allocations),
   ].filter((condition) => condition !== undefined);
-  const areOptionalConditionsCurrent = [MODE_CONDITION, RETAINED_CONDITION, QUARANTINED_CONDITION].every((type) => {
+  const areOptionalConditionsCurrent = OPTIONAL_CONDITIONS.every((type) => {
     const desired = optionalConditions.find((condition) => condition.type === type);
     const found = findCondition(pool.conditions, type);
     return desired === undefined ? found === undefined : isConditionUpToDate(pool.conditions, desired);
@@ -81,8 +93,10 @@ export function planPoolStatus(entry: PoolEntry, allocations: Allocations, wallM
   const conditions = desiredConditions.map((desired) => conditionJson(stampCondition(pool.conditions, desired, stamp)));
   const { name, uid, resourceVersion } = pool.meta;
   // If the spec is invalid and this process knows no earlier valid one, the apply would erase `status.lastValidSpec`.
-  // Another process may have stored one in the meantime, so require an unchanged resourceVersion.
-  const precondition = isInvalid(entry) && lastValidSpec === undefined ? { resourceVersion } : {};
+  // Another process may have stored one in the meantime, so require an unchanged resourceVersion. Likewise, a write
+  // from a stale cache must not bring back an earlier prefix.
+  const mayOverwrite = (isInvalid(entry) && lastValidSpec === undefined) || decision !== undefined;
+  const precondition = mayOverwrite ? { resourceVersion } : {};
   const apply = {
     apiVersion: API_VERSION,
     kind: "IPPool",
@@ -102,7 +116,8 @@ function warningOf(
   { pool }: PoolEntry,
   allocations: Allocations,
 ): DesiredCondition | undefined {
-  if (ready.status !== "True") return ready;
+  // Every new pool with dynamicIPv6 briefly lacks a prefix. If that lasts, the IPv6Prefix condition causes the event.
+  if (ready.status !== "True" && ready.reason !== "NoIPv6Prefix") return ready;
   const active = findPoolSpace(allocations.allocator, pool.meta.name)?.pool;
   const warnings = [
     ...findSpecWarnings(pool),
@@ -242,5 +257,5 @@ function toCount(value: bigint): number {
 }
 
 function sameStatus(left: IPPoolStatus, right: IPPoolStatus): boolean {
-  return (Object.keys(left) as (keyof IPPoolStatus)[]).every((field) => left[field] === right[field]);
+  return (Object.keys({ ...left, ...right }) as (keyof IPPoolStatus)[]).every((field) => left[field] === right[field]);
 }

@@ -40,7 +40,8 @@ export function findOwningPool(all: readonly IPPool[], address: string): IPPool 
 
 function hasAddress(pool: IPPool, address: string): boolean {
   const isBuggy = pool.avoidBuggyIPs && /^\d+\.\d+\.\d+\.(0|255)$/.test(address);
-  return !isBuggy && isIn(pool.addresses, address) && !isIn(pool.excluded, address);
+  const ranges = pool.dynamicIPv6 === undefined ? pool.addresses : pool.status.addresses.split(",");
+  return !isBuggy && isIn(ranges, address) && !isIn(pool.excluded, address);
 }
 
 /**

@@ -8,6 +8,7 @@ import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { must } from "../../objects.ts";
 import { IS_FULL } from "../../scale.ts";
+import { A, B, LanCluster } from "../scenarios/dynamic-ipv6/lan-cluster.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 import { findVipErrors } from "../vip-oracle.ts";
 import {
@@ -20,13 +21,18 @@ import {
   STOP_FAULTS,
 } from "./faults.ts";
 
-interface Scenario {
+interface Scenario<Cluster extends TestCluster = TestCluster> {
   readonly name: string;
+  /** Defaults to a plain TestCluster. */
+  createCluster?(): Cluster;
   /**
    * The user's actions. The cluster settles after each. Faults are not injected into the setup before the first step.
    */
-  readonly steps: readonly ((cluster: TestCluster) => void)[];
+  readonly steps: readonly Step<Cluster>[];
 }
+
+/** Declared as a method, so that scenarios for subclasses fit in one list. */
+type Step<Cluster> = { run(cluster: Cluster): void }["run"];
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const BOTH = ["IPv4", "IPv6"] as const;
@@ -128,6 +134,23 @@ const SCENARIOS: readonly Scenario[] = [
       (cluster) => cluster.editVip("10.0.0.1", { spec: { services: [], pool: "x" }, metadata: { finalizers: [] } }),
     ],
   },
+  {
+    name: "the IPv6 prefix of a full pool changes",
+    createCluster: () => new LanCluster(),
+    steps: [
+      (cluster) => {
+        cluster.advertise([A]);
+        cluster.dynamicPool("lan", { addresses: ["10.0.0.1"], dynamicIPv6: { suffixes: ["::1:0", "::1:53"] } });
+      },
+      (cluster) => cluster.service("a", { families: BOTH, policy: "RequireDualStack", annotations: KEY }),
+      (cluster) => cluster.service("b", { families: ["IPv6"], annotations: KEY, ports: [81] }),
+      (cluster) => cluster.service("dns", { families: ["IPv6"], annotations: { "berth.dev/ips": "::1:53" } }),
+      (cluster) => cluster.service("pending", { families: ["IPv6"] }),
+      (cluster) => cluster.advertise([B]),
+      // If restoring etcd undoes the change, it is repeated only after a minute.
+      ...Array(4).fill(() => {}),
+    ],
+  } satisfies Scenario<LanCluster>,
 ];
 
 interface ScenarioResult {
@@ -151,7 +174,7 @@ function runWithoutFault(scenario: Scenario): Promise<ScenarioResult> {
 }
 
 async function runScenario(scenario: Scenario, write = 0, fault?: Fault): Promise<ScenarioResult> {
-  const cluster = new TestCluster();
+  const cluster = scenario.createCluster?.() ?? new TestCluster();
   const injected = fault && injectFault(cluster, write, fault);
   for (const step of scenario.steps) {
     step(cluster);
