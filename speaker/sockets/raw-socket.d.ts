@@ -11,6 +11,10 @@ declare module "raw-socket" {
       callback: (error: Error | null, bytes: number) => void,
     ): this;
     close(): this;
+    pauseRecv(): this;
+    resumeRecv(): this;
+    /** The native socket. `recv` reads one packet at once, and throws if there is none. */
+    readonly wrap: { recv(buffer: Buffer, callback: () => void): void };
     /** Throws the kernel's error on failure. */
     setOption(level: number, option: number, value: Buffer, length: number): void;
   }

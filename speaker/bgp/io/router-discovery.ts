@@ -6,7 +6,7 @@
 import { networkInterfaces } from "node:os";
 import type { SessionReport } from "../../../lib/model/bgp/report.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import { type Solicitation, solicitRouters } from "../../sockets/router-solicitation.ts";
+import { openRouterSocket, type RouterSocket } from "../../sockets/router-solicitation.ts";
 import type { LinkRouters } from "../sessions.ts";
 
 /** As many as a BGPPeer can list. */
@@ -18,7 +18,7 @@ interface Link {
   /** By address with zone: the number of polls since the router's last advertisement or established session. */
   readonly routers: Map<string, number>;
   state: LinkRouters["state"];
-  solicitation: Solicitation | undefined;
+  solicitation: RouterSocket | undefined;
 }
 
 export class RouterDiscovery {
@@ -75,7 +75,7 @@ export class RouterDiscovery {
       if (own[0] === undefined) return false;
       // A flood of advertisements gets one reply for each router.
       const seen = new Set<string>();
-      link.solicitation = solicitRouters(name, own[0].mac, (address) => {
+      const onRouter = (address: string): void => {
         const router = `${address}%${name}`;
         const isNew = !link.routers.has(router);
         if (seen.has(address) || own.some((one) => one.address === address)) return;
@@ -84,7 +84,9 @@ export class RouterDiscovery {
         link.routers.set(router, 0);
         link.solicitation?.advertiseTo(address);
         if (isNew) this.#onChange();
-      });
+      };
+      link.solicitation = openRouterSocket(name, own[0].mac, { onAdvertisement: ({ router }) => onRouter(router) });
+      link.solicitation.solicit();
       return true;
     } catch (error) {
       this.#log.warn({ interface: name, error }, "Failed to solicit routers for an unnumbered BGP peer");
