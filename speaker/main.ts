@@ -17,6 +17,7 @@ import { systemRandom } from "../lib/runtime/random.ts";
 import { createBgpProtocol } from "./bgp/io/protocol.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { createProxyMonitor } from "./host/proxy-monitor.ts";
+import { createIpv6PrefixProtocol } from "./ipv6-prefixes/io/protocol.ts";
 import { Layer2Protocol } from "./layer2/io/protocol.ts";
 import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
 import { Heartbeat } from "./lease/heartbeat-loop.ts";
@@ -41,7 +42,12 @@ start(flags, log).catch((thrown) => {
  */
 function createProtocols(context: ProtocolContext): readonly Protocol[] {
   const layer2 = new Layer2Protocol(context);
-  return [createBgpProtocol(context), layer2, createNftablesProtocol(context, layer2)];
+  return [
+    createBgpProtocol(context),
+    layer2,
+    createNftablesProtocol(context, layer2),
+    createIpv6PrefixProtocol(context, layer2),
+  ];
 }
 
 async function start(flags: SpeakerFlags, log: ProgramLogger): Promise<void> {
@@ -102,7 +108,7 @@ function createContext(
   const heartbeat = new Heartbeat({
     ...common,
     onEvent: (event) => {
-      forEachProtocol((protocol) => protocol.onHeartbeatEvent(event));
+      forEachProtocol((protocol) => protocol.onHeartbeatEvent?.(event));
       watches.onHeartbeatEvent(event);
     },
   });

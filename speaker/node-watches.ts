@@ -8,6 +8,7 @@ import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
 import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
 import { type Json, parseMeta } from "../lib/model/decode.ts";
+import { REPORT_IPV6_PREFIXES_ANNOTATION } from "../lib/model/ipv6-prefixes.ts";
 import { LAYER2_GROUP_SELECTOR } from "../lib/model/layer2-group.ts";
 import { NEXT_ADDRESSES_ANNOTATION, type NextAddresses, parseNextAddresses } from "../lib/model/next-addresses.ts";
 import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
@@ -32,7 +33,9 @@ export type NodeWatchEvent =
   /** The addresses that the controller will allocate next, so that speakers can check that they are unused. */
   | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
   /** Whether markPodsNotReady is working, for which the death of any peer must be detected, not only of a holder. */
-  | { readonly type: "probe-all-peers"; readonly isEnabled: boolean };
+  | { readonly type: "probe-all-peers"; readonly isEnabled: boolean }
+  /** Whether the controller asks for the prefixes that routers advertise. Sent only when that changes. */
+  | { readonly type: "report-ipv6-prefixes"; readonly isEnabled: boolean };
 
 /** Which Nodes and Leases are watched: only this node's, or all that a member of the layer 2 group needs. */
 export type WatchScope = "own" | "group";
@@ -62,9 +65,10 @@ interface CachedNode {
 interface ControllerLease {
   readonly nextAddresses: string;
   readonly marksPods: boolean;
+  readonly asksForIpv6Prefixes: boolean;
 }
 
-const NO_CONTROLLER: ControllerLease = { nextAddresses: "", marksPods: false };
+const NO_CONTROLLER: ControllerLease = { nextAddresses: "", marksPods: false, asksForIpv6Prefixes: false };
 
 interface ScopedInformers {
   readonly scope: WatchScope;
@@ -185,6 +189,8 @@ export class NodeWatches {
     if (lease.nextAddresses !== before.nextAddresses)
       post({ type: "next-addresses", next: parseNextAddresses(lease.nextAddresses) });
     if (lease.marksPods !== before.marksPods) post({ type: "probe-all-peers", isEnabled: lease.marksPods });
+    if (lease.asksForIpv6Prefixes !== before.asksForIpv6Prefixes)
+      post({ type: "report-ipv6-prefixes", isEnabled: lease.asksForIpv6Prefixes });
   }
 }
 
@@ -194,6 +200,7 @@ function parseControllerLease(raw: Json): ControllerLease | undefined {
   return {
     nextAddresses: meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "",
     marksPods: meta.annotations[MARK_PODS_ANNOTATION] === "true",
+    asksForIpv6Prefixes: meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true",
   };
 }
 

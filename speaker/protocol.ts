@@ -11,8 +11,8 @@ import type { WatchScope } from "./node-watches.ts";
 import type { WatchEvent, Watches } from "./watches.ts";
 
 /**
- * What main.ts calls on layer 2, BGP and nftables. A protocol omits the methods that it does not need. Each protocol
- * folder has one entry point, io/protocol.ts, which main.ts calls with a ProtocolContext.
+ * What main.ts calls on layer 2, BGP, nftables and the reports of IPv6 prefixes. A protocol omits the methods that it
+ * does not need. Each protocol folder has one entry point, io/protocol.ts, which main.ts calls with a ProtocolContext.
  */
 export interface Protocol {
   /** Starts the protocol's own watches. Called after the preflight checks, when the shared watches have started. */
@@ -25,7 +25,7 @@ export interface Protocol {
   /** Called once the watches have the scope that `Watches.setScope` requested. */
   onScope?(scope: WatchScope): void;
   /** A protocol may act for the node only between the events "acting" and "handed-over" or "lost". */
-  onHeartbeatEvent(event: HeartbeatEvent): void;
+  onHeartbeatEvent?(event: HeartbeatEvent): void;
   /** Called once at the start, and whenever the readiness of kube-proxy changes. */
   onProxyReady?(isReady: boolean): void;
   /** Relists the protocol's own watches. Called when all shared ones are relisted because their connection seems dead. */

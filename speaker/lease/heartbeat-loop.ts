@@ -98,6 +98,11 @@ export class Heartbeat {
     this.#addInfo({ nftablesReport });
   }
 
+  /** Takes the value of IPV6_PREFIXES_ANNOTATION. */
+  setIpv6PrefixReport(ipv6PrefixReport: string): void {
+    this.#addInfo({ ipv6PrefixReport });
+  }
+
   /** Sets whether this process has ever found kube-proxy running. */
   setProxySeen(isSeen: boolean): void {
     this.#addInfo({ proxyUnseenBy: isSeen ? "" : this.#options.instance });

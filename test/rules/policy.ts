@@ -13,8 +13,13 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 
-/** The speaker's ways of announcing, and its nftables rules. Only speaker/main.ts imports them. */
-export const protocolFolders: readonly string[] = ["speaker/layer2", "speaker/bgp", "speaker/nftables"];
+/** The speaker's ways of announcing, its nftables rules and its prefix reports. Only speaker/main.ts imports them. */
+export const protocolFolders: readonly string[] = [
+  "speaker/layer2",
+  "speaker/bgp",
+  "speaker/nftables",
+  "speaker/ipv6-prefixes",
+];
 
 /** The top-level folders that are shipped. The others may use any installed package. */
 export const productParts: readonly string[] = ["lib", "controller", "speaker", "cli"];
@@ -98,7 +103,7 @@ export const shells: readonly string[] = [
   "controller/vips/holder-checker.ts",
   "controller/leader/leader-loop.ts",
   "controller/web-ui/{browser,server}.ts",
-  "speaker/{bgp,layer2,nftables}/io/**",
+  "speaker/{bgp,ipv6-prefixes,layer2,nftables}/io/**",
   "cli/{commands,connect}/**",
   "cli/*/read.ts",
   "cli/{cluster/dead-nodes,cluster/read-subject,completion/complete,doctor/reachability}.ts",

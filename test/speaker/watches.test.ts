@@ -1,6 +1,7 @@
-/** Which resources are relisted when a watch is stale. */
+/** Which resources are relisted when a watch is stale, and what is read from the controller's Lease. */
 import { expect, test } from "@jest/globals";
 import { silentLogger } from "../../lib/runtime/log.ts";
+import { type NodeWatchEvent, NodeWatches } from "../../speaker/node-watches.ts";
 import { Watches } from "../../speaker/watches.ts";
 import { FakeApi, FakeTime } from "../lib/kube/fakes.ts";
 import { seededRandom } from "../seeded-random.ts";
@@ -30,4 +31,28 @@ test("a staleness check relists Leases or everything, except lists in progress; 
   expect(lists()).toEqual(all.filter((one) => one !== "leases"));
   watches.onHeartbeatEvent({ type: "rollback" });
   expect(lists()).toEqual(all);
+});
+
+test("the controller's request for IPv6 prefixes is reported when it begins, and ends when the speaker leaves the group", async () => {
+  const [api, time] = [new FakeApi(), new FakeTime()];
+  const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };
+  const events: NodeWatchEvent[] = [];
+  const ignored = { onLease: () => {}, onLogLevel: () => {}, onScope: () => {} };
+  const watches = new NodeWatches(
+    { api, node: "n1", namespace: "berth", deps, post: (event) => events.push(event), ...ignored },
+    () => {},
+  );
+  const metadata = {
+    ...{ name: "berth-controller", namespace: "berth", resourceVersion: "9" },
+    labels: { "berth.dev/component": "controller" },
+    annotations: { "berth.dev/report-ipv6-prefixes": "true" },
+  };
+  for (const scope of ["group", "own"] as const) {
+    watches.setScope(scope);
+    for (const call of api.calls.splice(0)) {
+      const items = scope === "group" && call.path.endsWith("leases") ? [{ metadata }] : [];
+      await call.answer({ metadata: { resourceVersion: "10" }, items });
+    }
+    expect(events.splice(0)).toEqual([{ type: "report-ipv6-prefixes", isEnabled: scope === "group" }]);
+  }
 });

@@ -24,7 +24,7 @@ export class Layer2Protocol implements Protocol {
   readonly #frames = new FramePort();
   readonly #speaker: Layer2Speaker;
   readonly #membership: Layer2Membership;
-  #onStep = (): void => {};
+  readonly #stepListeners: (() => void)[] = [];
 
   constructor(context: ProtocolContext) {
     const { flags, node, instance, api, clock, log, heartbeat, watches, relistIfStale } = context;
@@ -44,7 +44,9 @@ export class Layer2Protocol implements Protocol {
       },
       relistIfStale,
       onReady: () => this.#startHeartbeat(),
-      onStep: () => this.#onStep(),
+      onStep: () => {
+        for (const listener of this.#stepListeners) listener();
+      },
       connectionDrainMs: flags.keepConnections ? flags.connectionDrainSeconds * 1_000 : undefined,
     });
     this.#speaker.onForcedExit(async () => {
@@ -72,9 +74,9 @@ export class Layer2Protocol implements Protocol {
     return this.#speaker.links;
   }
 
-  /** Sets the only listener that is called after each step of the main loop. */
+  /** Adds a listener that is called after each step of the main loop. */
   onStep(listener: () => void): void {
-    this.#onStep = listener;
+    this.#stepListeners.push(listener);
   }
 
   onWatchEvent(event: WatchEvent): void {

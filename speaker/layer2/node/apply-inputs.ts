@@ -111,6 +111,7 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "shutdown":
       batch.shutdownRequested = true;
       break;
+    case "report-ipv6-prefixes":
     case "tick":
       break;
     default:
