@@ -5,6 +5,7 @@
  */
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { cidrRange, type IpRange, parseCidr, rangeContains } from "../../../lib/address/range.ts";
+import { matchesGlob } from "../../../lib/model/selector.ts";
 import {
   ALT_NAMES_MAX,
   BOND_MACS_MAX,
@@ -180,15 +181,6 @@ export function withParsedSubnets(interfaces: readonly InterfaceInfo[]): readonl
       return cidr.ok ? [cidrRange(cidr.value)] : [];
     }),
   }));
-}
-
-/** `*` matches any run of characters and `?` matches one. All other characters are literal. */
-export function matchesGlob(glob: string, name: string): boolean {
-  const pattern = glob
-    .replace(/[.+^${}()|[\]\\]/g, "\\$&")
-    .replaceAll("*", ".*")
-    .replaceAll("?", ".");
-  return new RegExp(`^${pattern}$`).test(name);
 }
 
 function formatSubnet(address: string, prefixLength: number): string {

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseIp } from "../../../../lib/address/ip.ts";
 import type { EndpointSlice } from "../../../../lib/model/endpoint-slice.ts";
+import { matchesGlob } from "../../../../lib/model/selector.ts";
 import { serializeInterfaces } from "../../../../lib/model/speaker-interface.ts";
 import { parseSpeakerLease } from "../../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../../lib/model/virtual-ip.ts";
 import { mergeServiceSlices, summariseSlice } from "../../../../speaker/eligibility/endpoints.ts";
 import {
   interfacesForAddress,
-  matchesGlob,
   usableInterfaces,
   withParsedSubnets,
 } from "../../../../speaker/layer2/candidates/interfaces.ts";
