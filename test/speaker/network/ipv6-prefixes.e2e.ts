@@ -74,7 +74,7 @@ test("solicits, follows a prefix change, ignores invalid packets and outlasts a 
   await expectReport("2001:db8:a::/64");
   expect(run(`ip -n ${NODE_NS} -6 addr show dev eth0`)).not.toContain("2001:db8:a:");
 
-  // The node's new address arrives by rtnetlink once duplicate address detection has ended, without any polling.
+  // The node's new address arrives by rtnetlink, so it does not wait for the speaker to poll the kernel.
   sysctl("eth0.accept_ra=2");
   advertise([prefixOption("2001:db8:a::", { preferredSeconds: 0 }), prefixOption("2001:db8:b::")]);
   await expectReport("2001:db8:b::/64");
