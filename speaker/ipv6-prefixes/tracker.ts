@@ -8,8 +8,8 @@
  * - The lifetimes of all of its router's prefixes have ended. If they expired one by one, a router that is down would
  *   seem to have replaced one with another.
  *
- * Advertisements with a router lifetime of 0 are ignored, because a router that shuts down may withdraw all its prefixes
- * in the last one. One router never affects another's prefixes, and a full table admits no new ones.
+ * Advertisements with a router lifetime of 0 are ignored, because a router that shuts down may withdraw all its
+ * prefixes in the last one. One router never affects another's prefixes, and a full table admits no new ones.
  */
 import { IPV6_PREFIXES_MAX, type ReportedPrefix, serializeIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";
 import {

@@ -1,4 +1,4 @@
-/** Router advertisements on a real socket, as the user `nobody` with only NET_RAW, on a node that forwards. Needs root. */
+/** Router advertisements on a real socket, as the user `nobody` with only NET_RAW, with forwarding on. Needs root. */
 import { afterAll, expect, test } from "@jest/globals";
 import { writeChecksum } from "../../../speaker/layer2/packet/ndp.ts";
 import { addressBytes, macBytes } from "../../../speaker/sockets/bytes.ts";
