@@ -35,6 +35,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "admission-pods": 20,
   "agent-not-ready": 160,
   announcing: 60,
+  "api-server-address": 75,
   "bgp-bfd": 80,
   "bgp-changes": 150,
   "bgp-faults": 240,

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/migrating.md in the lab. */
+/** Runs the manual's commands, mainly those of docs/migrating.md, in the lab. */
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,8 +10,11 @@ import { helmProgram, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { withLabSubnets } from "./manifests.ts";
 
 /** Returns a section's blocks of commands and its YAML listing, with the lab's subnets. */
-export function documentedSteps(heading: string): { commands: readonly (readonly string[])[]; manifest: string } {
-  const sections = withLabSubnets(readPage("migrating.md")).split(/^#+ /m);
+export function documentedSteps(
+  heading: string,
+  page = "migrating.md",
+): { commands: readonly (readonly string[])[]; manifest: string } {
+  const sections = withLabSubnets(readPage(page)).split(/^#+ /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const blocks = section.replaceAll("\\\n", "").match(/(?<=\n\n)( {4}.*\n)+/g) ?? [];
   return {
