@@ -17,7 +17,7 @@ import { RENUMBER_ANNOTATION, requestsSpecificAddress } from "../rules/requests.
 import type { Notice } from "./effects.ts";
 import { isMovingToNewPrefix } from "./prefix-change.ts";
 
-/** The address is no longer in its pool. Berth never renumbers by itself, since clients may still use the address. */
+/** The address is no longer in its pool. An edit of the pool renumbers no Service, since clients may still use it. */
 export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
   const { allocations, pools, serviceOf = () => undefined } = context;
   // No warning is needed if the next reconcile will reassign the VirtualIP, with the same address, to another pool.

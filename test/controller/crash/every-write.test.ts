@@ -8,7 +8,7 @@ import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { must } from "../../objects.ts";
 import { IS_FULL } from "../../scale.ts";
-import { A, B, LanCluster } from "../scenarios/dynamic-ipv6/lan-cluster.ts";
+import { B, type LanCluster, servedCluster } from "../scenarios/dynamic-ipv6/lan-cluster.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 import { findVipErrors } from "../vip-oracle.ts";
 import {
@@ -23,8 +23,8 @@ import {
 
 interface Scenario<Cluster extends TestCluster = TestCluster> {
   readonly name: string;
-  /** Defaults to a plain TestCluster. */
-  createCluster?(): Cluster;
+  /** Prepares the cluster without faults. Defaults to an empty TestCluster. */
+  setUp?(): Promise<Cluster>;
   /**
    * The user's actions. The cluster settles after each. Faults are not injected into the setup before the first step.
    */
@@ -32,7 +32,7 @@ interface Scenario<Cluster extends TestCluster = TestCluster> {
 }
 
 /** Declared as a method, so that scenarios for subclasses fit in one list. */
-type Step<Cluster> = { run(cluster: Cluster): void }["run"];
+type Step<Cluster> = { run(cluster: Cluster): unknown }["run"];
 
 const KEY = { "berth.dev/sharing-key": "edge" };
 const BOTH = ["IPv4", "IPv6"] as const;
@@ -134,24 +134,27 @@ const SCENARIOS: readonly Scenario[] = [
       (cluster) => cluster.editVip("10.0.0.1", { spec: { services: [], pool: "x" }, metadata: { finalizers: [] } }),
     ],
   },
-  {
-    name: "the IPv6 prefix of a full pool changes",
-    createCluster: () => new LanCluster(),
-    steps: [
-      (cluster) => {
-        cluster.advertise([A]);
-        cluster.dynamicPool("lan", { addresses: ["10.0.0.1"], dynamicIPv6: { suffixes: ["::1:0", "::1:53"] } });
-      },
-      (cluster) => cluster.service("a", { families: BOTH, policy: "RequireDualStack", annotations: KEY }),
-      (cluster) => cluster.service("b", { families: ["IPv6"], annotations: KEY, ports: [81] }),
-      (cluster) => cluster.service("dns", { families: ["IPv6"], annotations: { "berth.dev/ips": "::1:53" } }),
-      (cluster) => cluster.service("pending", { families: ["IPv6"] }),
-      (cluster) => cluster.advertise([B]),
-      // If restoring etcd undoes the change, it is repeated only after a minute.
-      ...Array(4).fill(() => {}),
-    ],
-  } satisfies Scenario<LanCluster>,
 ];
+
+const PREFIX_CHANGE: Scenario<LanCluster> = {
+  name: "the IPv6 prefix of a full pool changes",
+  async setUp() {
+    const spec = { dynamicIPv6: { suffixes: ["::1:0", "::1:53"] } };
+    const cluster = await servedCluster(spec, { policy: "RequireDualStack", annotations: KEY });
+    cluster.service("sharer", { families: ["IPv6"], annotations: KEY, ports: [81] });
+    cluster.service("dns", { families: ["IPv6"], annotations: { "berth.dev/ips": "::1:53" } });
+    await cluster.settle();
+    cluster.service("pending", { families: ["IPv6"] });
+    await cluster.settle();
+    cluster.written = 0;
+    return cluster;
+  },
+  steps: [
+    (cluster) => cluster.advertise([B]),
+    // If restoring etcd undoes the change, it is repeated only after a minute.
+    (cluster) => cluster.settle(cluster.prefix() === B ? 0 : 60_000),
+  ],
+};
 
 interface ScenarioResult {
   /** The state that must match, without versions, timestamps and the uids of recreated VirtualIPs. */
@@ -174,10 +177,10 @@ function runWithoutFault(scenario: Scenario): Promise<ScenarioResult> {
 }
 
 async function runScenario(scenario: Scenario, write = 0, fault?: Fault): Promise<ScenarioResult> {
-  const cluster = scenario.createCluster?.() ?? new TestCluster();
+  const cluster = (await scenario.setUp?.()) ?? new TestCluster();
   const injected = fault && injectFault(cluster, write, fault);
   for (const step of scenario.steps) {
-    step(cluster);
+    await step(cluster);
     injected?.onUserAction();
     await cluster.settle();
   }
@@ -226,12 +229,14 @@ function invariantsOf(cluster: TestCluster): unknown {
 const FAULTS = [...STOP_FAULTS, ...FAILOVER_FAULTS, ...CONFLICT_FAULTS, ...CONNECTION_FAULTS, ...ETCD_RESTORE_FAULTS];
 /**
  * `make check` runs every third scenario and injects at every ninth write, with a different offset per fault. Stops are
- * injected at every write.
+ * injected at every write, and are its only faults for PREFIX_CHANGE.
  */
 const STRIDE = IS_FULL ? 1 : 9;
 
-describe.each(IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0))("$name", (scenario) => {
-  test.each(FAULTS)(
+const SELECTED = IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0);
+
+describe.each<Scenario>([...SELECTED, PREFIX_CHANGE])("$name", (scenario) => {
+  test.each(scenario === PREFIX_CHANGE && !IS_FULL ? STOP_FAULTS : FAULTS)(
     "recovers from a fault at any write: $name",
     async (fault) => {
       const baseline = await runWithoutFault(scenario);

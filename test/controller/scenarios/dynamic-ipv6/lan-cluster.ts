@@ -72,7 +72,7 @@ export class LanCluster extends TestCluster {
     this.api.call({ verb: "patch", path, body, patch: "merge" });
   }
 
-  override async settle(restMs = 3 * RENEW_INTERVAL_MS): Promise<void> {
+  override async settle(restMs = RENEW_INTERVAL_MS): Promise<void> {
     for (let leftMs = restMs; leftMs > 0; leftMs -= RENEW_INTERVAL_MS) {
       for (const node of this.alive) this.patchLease(node, { spec: { renewTime: String(this.now) } });
       await super.settle(Math.min(leftMs, RENEW_INTERVAL_MS));

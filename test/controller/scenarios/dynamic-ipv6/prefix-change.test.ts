@@ -116,6 +116,14 @@ describe("a change of prefix", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", `${B}1:0`]);
   });
 
+  test("moves the other Services off a shared address that one requests in full", async () => {
+    const cluster = await servedCluster({}, { annotations: { ...KEY, "berth.dev/ips": `${A}1:0` } });
+    cluster.service("second", { ...IPV6, annotations: KEY, ports: [81] });
+    await cluster.settle();
+    await changeTo(cluster, B);
+    expect(cluster.vipTable().slice(1)).toEqual([`${A}1:0 of lan: default/web`, `${B}1:0 of lan: default/second`]);
+  });
+
   test("frees the reserved suffix when its Service is deleted", async () => {
     const cluster = await servedCluster({}, requesting(`${A}1:0`));
     cluster.vipStatus(vipName(cluster, `${A}1:0`), { holder: { node: "n1", epoch: 1 } });
@@ -260,7 +268,7 @@ describe("conversion", () => {
     for (const node of cluster.alive) cluster.restartSpeaker(node);
     const from = cluster.api.events.length;
     cluster.editPool("lan", { addresses: [IPV4_RANGE], dynamicIPv6: { suffixes: [SUFFIXES] } });
-    await cluster.settle(5_000);
+    await cluster.settle();
     cluster.advertise([A, B]);
     await cluster.settle();
     expect([cluster.prefix(), cluster.writes("services", from), cluster.takeEvents()]).toEqual([B, 0, []]);

@@ -12,7 +12,7 @@ describe("the first prefix", () => {
     cluster.service("both", DUAL_STACK);
     cluster.service("named", { families: ["IPv6"], annotations: { "berth.dev/pool": "lan" } });
     cluster.service("suffix", { families: ["IPv6"], annotations: { "berth.dev/ips": "::1:0" } });
-    await cluster.settle(5_000);
+    await cluster.settle();
     const cause = `IPPool "lan" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`;
     expect(["both", "named", "suffix"].map((name) => cluster.serviceCondition(name))).toEqual([
       `PartlyAssigned: 10.0.0.1 from IPPool lan; ${cause}`,
