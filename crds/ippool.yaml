@@ -51,7 +51,8 @@ spec:
               description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
               x-kubernetes-validations:
                 - rule: has(self.addresses) || has(self.dynamicIPv6)
-                  message: "Required value: set addresses, dynamicIPv6 or both"
+                  message: "set addresses, dynamicIPv6 or both"
+                  reason: FieldValueRequired
                   fieldPath: .addresses
                 - rule: "!has(self.dynamicIPv6) || !has(self.bgp)"
                   message: "must not be combined with bgp: use a separate pool for BGP"
