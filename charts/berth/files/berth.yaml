@@ -399,14 +399,21 @@ spec:
             spec:
               type: object
               description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
-              required: [addresses]
+              x-kubernetes-validations:
+                - rule: has(self.addresses) || has(self.dynamicIPv6)
+                  message: "set addresses, dynamicIPv6 or both"
+                  reason: FieldValueRequired
+                  fieldPath: .addresses
+                - rule: "!has(self.dynamicIPv6) || !has(self.bgp)"
+                  message: "must not be combined with bgp: use a separate pool for BGP"
+                  fieldPath: .dynamicIPv6
               properties:
                 addresses:
                   type: array
                   description: >-
                     CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220) to allocate from, lowest address first. IPv4
                     and IPv6 can be mixed. The first address of an IPv6 /64 is skipped, because it is the subnet-router
-                    anycast address.
+                    anycast address. Required unless dynamicIPv6 is set.
                   minItems: 1
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
@@ -453,9 +460,47 @@ spec:
                           : (!isCIDR(self) || cidr(self).ip().isGlobalUnicast())
                         message: "must not contain link-local, multicast, loopback or unspecified addresses"
                         messageExpression: "\"'\" + self + \"' must not contain link-local, multicast, loopback or unspecified addresses\""
+                dynamicIPv6:
+                  type: object
+                  description: >-
+                    IPv6 addresses in the /64 that the router advertises to the nodes. When that prefix changes, each
+                    Service moves to the same suffix in the new one. Cannot be combined with bgp.
+                  required: [suffixes]
+                  properties:
+                    suffixes:
+                      type: array
+                      description: >-
+                        The last 64 bits of the addresses, as ranges (::1:0-::1:ff) or CIDRs (::1:0/120). A Service can
+                        request one with the annotation berth.dev/ips.
+                      minItems: 1
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        maxLength: 90
+                        x-kubernetes-validations:
+                          # The controller reports other errors in the Ready condition.
+                          - rule: "self.contains(':') && !self.trim().matches('^[1-9a-fA-F]')"
+                            message: "must be a range of IPv6 suffixes such as ::1:0-::1:ff, without the prefix"
+                            messageExpression: >-
+                              "'" + self.trim() + "' is not a range of IPv6 suffixes: leave out the prefix, as in ::1:0-::1:ff"
+                    within:
+                      type: string
+                      description: >-
+                        The pool uses only prefixes inside this CIDR. The default excludes unique local addresses. Narrow
+                        it to your provider's block to limit what a forged router advertisement can do.
+                      default: "2000::/3"
+                      maxLength: 64
+                      x-kubernetes-validations:
+                        - rule: "isCIDR(self.trim()) && self.contains(':') && cidr(self.trim()).prefixLength() <= 64"
+                          message: "must be an IPv6 CIDR of length 64 or less, such as 2001:db8::/32"
+                          messageExpression: >-
+                            "'" + self.trim() + "' is not an IPv6 CIDR of length 64 or less, such as 2001:db8::/32"
                 excluded:
                   type: array
-                  description: Addresses in the pool that are never allocated. Same syntax as addresses.
+                  description: >-
+                    Addresses in the pool that are never allocated. Same syntax as addresses. With dynamicIPv6, it can
+                    also list suffixes.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items:
@@ -844,8 +889,8 @@ spec:
             status:
               type: object
               description: >-
-                Observed state of the pool, written by the controller. The condition types are Ready, Mode, Retained and
-                Quarantined. The reason of Mode is Layer2, BGP, Layer2AndBGP or AllocateOnly.
+                Observed state of the pool, written by the controller. The condition types are Ready, Mode, IPv6Prefix,
+                Retained and Quarantined. The reason of Mode is Layer2, BGP, Layer2AndBGP or AllocateOnly.
               # Without this default, tools that wait for readiness, such as Flux, treat a pool with no status as ready.
               default: { observedGeneration: -1 }
               properties:
@@ -855,8 +900,14 @@ spec:
                   format: int64
                 addresses:
                   type: string
-                  description: spec.addresses as one normalised string, for display by kubectl get.
+                  description: The pool's addresses as one normalised string, for display by kubectl get.
                   maxLength: 96000
+                ipv6Prefix:
+                  type: string
+                  description: >-
+                    The /64 that spec.dynamicIPv6 currently uses. It stays when the router stops advertising it, until
+                    there is a successor.
+                  maxLength: 64
                 totalIPv4:
                   type: integer
                   description: >-
