@@ -5,6 +5,7 @@
 #   pools:
 #     - name: default
 #       addresses: [192.168.1.200-192.168.1.220]
+#       dynamicIPv6: { suffixes: ["::1:0-::1:ff"] }   # optional: IPv6 addresses in the router's prefix
 # A pool that you remove from the list is deleted. If the value is unset, the chart changes no pool.
 pools: null
 

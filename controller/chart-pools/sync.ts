@@ -109,10 +109,10 @@ function normalize(object: JsonObject): JsonObject {
 
 /** Helm's `--set` turns `addresses=RANGE` into a string, and `KEY={}` into a list with one empty string. */
 function normalizeField(key: string, value: Json): Json {
-  if (key === "addresses" && typeof value === "string") return [value];
+  if (["addresses", "suffixes"].includes(key) && typeof value === "string") return [value];
   if (["{}", '[""]'].includes(JSON.stringify(value))) return EMPTY_VALUES.get(key) ?? value;
   const nested = asObject(value);
-  return key === "bgp" && nested !== undefined ? normalize(nested) : value;
+  return ["bgp", "dynamicIPv6"].includes(key) && nested !== undefined ? normalize(nested) : value;
 }
 
 /** Has the API server validate the object without storing it. */

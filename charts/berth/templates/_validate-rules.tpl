@@ -16,6 +16,10 @@ Arguments: path, value, subject (the start of a message, with the path and the v
   {{- end }}
 {{- else if eq $field "pools[].addresses[]" "pools[].excluded[]" }}
   {{- include "berth.validateRanges" (set . "mustBeUsable" (eq $field "pools[].addresses[]")) }}
+{{- else if eq $field "pools[].dynamicIPv6.suffixes[]" }}
+  {{- include "berth.validateSuffixes" . }}
+{{- else if eq $field "pools[].dynamicIPv6.within" }}
+  {{- include "berth.validateWithin" . }}
 {{- else if eq $field "pools[].l2.interfaces[]" }}
   {{- if regexMatch "[/ ]" (trim $value) }}
 {{ .subject }} is not an interface name. Use one name or glob, such as eth0 or en*
@@ -75,6 +79,25 @@ Arguments: path, value, subject (the start of a message, with the path and the v
 {{- end }}
 {{- end }}
 
+{{- define "berth.validateSuffixes" }}
+{{- range include "berth.parseRanges" .value | fromJsonArray }}
+  {{- $subject := printf "%s: %s" $.path (toRawJson .text) }}
+  {{- if and .error (not (hasPrefix "is not a range" .error)) }}
+{{ $subject }} {{ .error }}
+  {{- else if not (regexMatch "^0{64}" (.last | default "")) }}
+{{ $subject }} is not a range of IPv6 suffixes. Leave out the prefix, as in ::1:0-::1:ff or ::1:0/120
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "berth.validateWithin" }}
+{{- $parts := trim .value | splitList "/" }}
+{{- $bits := include "berth.parseIp" (first $parts) }}
+{{- if or (ne (len $bits) 128) (include "berth.isIPv4Mapped" $bits) (not (regexMatch "^([1-5]?[0-9]|6[0-4])$" (rest $parts | join "/"))) }}
+{{ .subject }} is not an IPv6 CIDR of length 64 or less. Use one such as 2001:db8::/32
+{{- end }}
+{{- end }}
+
 {{- define "berth.validateRouterAddress" }}
 {{- $bits := include "berth.parseIp" .value }}
 {{- if contains "/" .value }}
@@ -105,6 +128,12 @@ Arguments: path, value, subject (the start of a message, with the path and the v
 {{- /* The checks that involve several fields of a pool. */ -}}
 {{- define "berth.validatePool" }}
 {{- $pool := .value }}
+{{- if not (or $pool.addresses $pool.dynamicIPv6) }}
+{{ .path }}.addresses: is required. Add it, or set dynamicIPv6
+{{- end }}
+{{- if and $pool.dynamicIPv6 (hasKey $pool "bgp") }}
+{{ .path }}.dynamicIPv6: cannot be combined with bgp. Use a separate pool for BGP
+{{- end }}
 {{- if $pool.avoidBuggyIPs }}
   {{- $size := 0 }}
   {{- range include "berth.mergeRanges" (dict "addresses" $pool.addresses "width" 32) | fromJsonArray }}

@@ -8,7 +8,7 @@ controller's checks are repeated in _validate-rules.tpl. Each template prints on
 {{- define "berth.validateList" }}
 {{- $schema := deepCopy (first .crd.spec.versions).schema.openAPIV3Schema.properties.spec }}
 {{- $_ := set $schema.properties "name" (dict "type" "string" "maxLength" 253) }}
-{{- $_ := set $schema "required" (prepend $schema.required "name") }}
+{{- $_ := set $schema "required" (prepend ($schema.required | default list) "name") }}
 {{- $names := list }}
 {{- range $index, $entry := .entries }}
   {{- $path := printf "%s[%d]" $.path $index }}
@@ -30,13 +30,13 @@ controller's checks are repeated in _validate-rules.tpl. Each template prints on
 {{- define "berth.normalizeFields" }}
 {{- $emptyValues := dict "bgp" dict "l2" dict "bfd" dict "peers" list }}
 {{- range $key, $value := . }}
-  {{- if and (eq $key "addresses") (kindIs "string" $value) }}
+  {{- if and (eq $key "addresses" "suffixes") (kindIs "string" $value) }}
     {{- $_ := set $ $key (list $value) }}
   {{- else if and (hasKey $emptyValues $key) (has (toJson $value) (list "{}" `[""]`)) }}
     {{- $_ := set $ $key (get $emptyValues $key) }}
-  {{- else if and (eq $key "bgp") (kindIs "map" $value) }}
+  {{- else if and (eq $key "bgp" "dynamicIPv6") (kindIs "map" $value) }}
     {{- $_ := set $ $key (omit $value) }}
-    {{- include "berth.normalizeFields" $.bgp }}
+    {{- include "berth.normalizeFields" (get $ $key) }}
   {{- end }}
 {{- end }}
 {{- end }}

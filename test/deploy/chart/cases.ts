@@ -113,6 +113,27 @@ const RANGES: readonly string[] = [
   ],
 ];
 
+const SUFFIXES: readonly string[] = [
+  ...["::1:0-::1:ff", "::a:0/120"].flatMap(withTypos).filter((text) => text.includes(":")),
+  ...[
+    "::1:0-ff",
+    "::1:53",
+    "::1:0 \u2013 ::1:ff",
+    "::1:0, ::2:0",
+    "[::1:0]",
+    " ::1:0\n",
+    "0:0:0:0:1:2:3:4",
+    "::1.2.3.4",
+  ],
+  ...["::", "::1", "::-::ff", "::/64", "::/63", "::ffff:1:2", "::ffff:ffff:ffff:ffff", "::1:0:0:0:0", "::1:ff-::1:0"],
+  ...["::1:0-2001:db8::1", "::1:0, 10.0.0.1", "::1:0-10.0.0.1", "::1:1/120", "2001:db8::1:0/120"],
+];
+
+/** Values of `within` that the CRD admits. */
+const WITHIN: readonly string[] = ["::/0", "fd00::/8", " 2001:DB8::/32\n", "2001:db8::1/64", "fe80::/10", "ff00::/8"];
+
+const withDynamicIPv6 = (change: JsonObject): JsonObject => ({ dynamicIPv6: { suffixes: ["::1:0/120"], ...change } });
+
 function aggregatePools(): readonly JsonObject[] {
   const sets = [
     { addresses: ["10.0.0.0/24", "fd00::/64"] },
@@ -135,6 +156,10 @@ const withCommunity = (community: string) => withBgp({ routes: [{ communities: [
 export const controllerPools: readonly JsonObject[] = [
   ...RANGES.map((text) => ({ addresses: [`,${text},`] })),
   ...aggregatePools(),
+  ...SUFFIXES.map((text) => withDynamicIPv6({ suffixes: [`,${text},`] })),
+  ...WITHIN.map((within) => withDynamicIPv6({ within })),
+  withDynamicIPv6({ suffixes: "::1:0-::1:ff" }),
+  { ...withDynamicIPv6({}), excluded: ["::1:53"], avoidBuggyIPs: true },
   ...[["10.0.0.0/8"], ["10.0.0.0/8", "11.0.0.0"], ["10.0.0.0/8", "10.0.0.0/9", "fd00::/64"], ["10.0.0.1-11.0.0.1"]].map(
     (addresses) => ({ addresses, excluded: ["10.0.0.0/9"], avoidBuggyIPs: true }),
   ),
@@ -148,6 +173,8 @@ export const controllerPools: readonly JsonObject[] = [
 function smallestValue(schema: Schema): Json {
   const { required = [], properties = {} } = schema;
   if (properties["operator"] !== undefined) return { key: "a", operator: "In", values: ["a"] };
+  if (properties["suffixes"] !== undefined) return { suffixes: ["::1:0"] };
+  if (properties["addresses"] !== undefined && properties["dynamicIPv6"] !== undefined) return SMALLEST.pools;
   if (properties["matchLabels"] !== undefined) return { matchLabels: { a: "a" } };
   if (schema.type === "object")
     return Object.fromEntries(
@@ -218,6 +245,8 @@ export function allSpecs(list: List): readonly JsonObject[] {
     ...common,
     ...controllerPools,
     { addresses: ["10.0.0.1\u008510.0.0.2"] },
+    ...SUFFIXES.map((text) => withDynamicIPv6({ suffixes: [text] })),
+    ...[...withTypos("2001:db8::/64"), "::ffff:0:0/64", "10.0.0.0/8"].map((within) => withDynamicIPv6({ within })),
     ...[...new Set(RANGES)].map((text) => ({ ...SMALLEST.pools, excluded: [text] })),
     ...["00001:1", "060000:1", "1:65536", "LARGE:1:2:3", "large:1:2", "1:2:3:4", "1: 2"].map(withCommunity),
   ];

@@ -16,13 +16,21 @@ const PEER = { name: "a", asn: 64_500 };
 type MessageCase = readonly [change: JsonObject, message: string];
 
 const POOL_MESSAGES: readonly MessageCase[] = [
-  [{ addresses: null }, ".addresses: is required. Add it"],
+  [{ addresses: null }, ".addresses: is required. Add it, or set dynamicIPv6"],
   [{ addresses: [] }, ".addresses: [] has too few entries. List at least 1"],
   [{ addresses: "10.0.0.9-1" }, '.addresses[0]: "10.0.0.9-1" ends before it begins. Swap the two addresses'],
   [{ addresses: ["10.0.0.1, lan"] }, '.addresses[0]: "lan" is not a range or a CIDR. Use a form such as 10.0.0.200-'],
   [{ addresses: ["fd00::1/64"] }, '.addresses[0]: "fd00::1/64" has host bits set. Use the network address before'],
   [{ addresses: ["fe80::/64"] }, '.addresses[0]: "fe80::/64" contains link-local addresses, which a Service cannot'],
   [{ excluded: "10.0.0.1" }, '.excluded: "10.0.0.1" is not a list. Put it in square brackets'],
+  [{ dynamicIPv6: {} }, ".dynamicIPv6.suffixes: is required. Add it"],
+  [
+    { dynamicIPv6: { suffixes: "fd00::1" } },
+    '.dynamicIPv6.suffixes[0]: "fd00::1" is not a range of IPv6 suffixes. Leave',
+  ],
+  [{ dynamicIPv6: { suffixes: ["::9-::2"] } }, '.dynamicIPv6.suffixes[0]: "::9-::2" ends before it begins'],
+  [{ dynamicIPv6: { suffixes: ["::2"], within: "fd00::/65" } }, '.dynamicIPv6.within: "fd00::/65" is not an IPv6 CIDR'],
+  [{ dynamicIPv6: { suffixes: ["::2"] }, bgp: {} }, ".dynamicIPv6: cannot be combined with bgp. Use a separate pool"],
   [{ autoassign: false }, ".autoassign: unknown key. Use one of: addresses, autoAssign,"],
   [{ autoAssign: "no" }, '.autoAssign: "no" is not a boolean. Use true or false'],
   [{ priority: "1" }, '.priority: "1" is not an integer. Use a number of at least 1, without quotes'],
@@ -94,6 +102,13 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
     const { stderr } = await templateWith(helm, valuesOf("bgp.peers", [peer]));
     expect(stderr).toContain("bgp.peers[0].passwordSecret: the value is not the name of a Secret");
     expect(stderr).not.toContain("Hunter2");
+  }, 60_000);
+
+  test("accepts a pool with only dynamicIPv6 from --set", async () => {
+    const set = "--set=pools[0].name=a,pools[0].dynamicIPv6.suffixes=::1:0-::1:ff";
+    const { stdout, stderr } = await helm("template", "berth", chartPath, set);
+    expect(stderr).toBe("");
+    expect(stdout).toContain('[{"dynamicIPv6":{"suffixes":"::1:0-::1:ff"},"name":"a"}]');
   }, 60_000);
 
   test("accepts the forms that --set produces, and passes them to the Job unchanged", async () => {
