@@ -35,6 +35,15 @@ spec:
             summary: "IPPool {{ $labels.pool }} is nearly full"
             description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending. Extend the pool or delete Services."
             runbook: docs/operations.md#alerts
+        # Wait long enough for a router to restart and reconnect.
+        - alert: BerthIPv6PrefixMissing
+          expr: berth_pool_ipv6_prefix_advertised == 0
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: "IPPool {{ $labels.pool }} has no advertised IPv6 prefix"
+            description: "IPPool {{ $labels.pool }} has no IPv6 prefix, or the router no longer advertises it. Services keep their IPv6 addresses, but those may be unreachable. Run `kubectl describe ipp {{ $labels.pool }}` for the reason."
+            runbook: docs/operations.md#alerts
         - alert: BerthAddressConflict
           expr: berth_speaker_addresses_contested > 0
           for: 1m

@@ -58,6 +58,8 @@ const pools: Metrics = {
   'berth_pool_addresses{instance="c1", pool="default", family="IPv6"}': calm,
   'berth_pool_addresses_in_use{instance="c1", pool="default", family="IPv6"}': calm,
   'berth_addresses_quarantined{instance="c1", pool="default"}': calm,
+  // The router was down for eight minutes.
+  'berth_pool_ipv6_prefix_advertised{instance="c1", pool="default"}': "1x70 0x7 1x11",
 };
 
 const bgpSession = { instance: "n2", peer: "tor", address: "10.0.0.1" };
@@ -89,6 +91,11 @@ export const alertCases: readonly AlertCase[] = [
     alert: "BerthPoolNearlyFull",
     labels: { ...ofPool, family: "IPv4" },
     metrics: { 'berth_pool_addresses_in_use{instance="c1", pool="default", family="IPv4"}': "17x30 18+0x60" },
+  },
+  {
+    alert: "BerthIPv6PrefixMissing",
+    labels: ofPool,
+    metrics: { 'berth_pool_ipv6_prefix_advertised{instance="c1", pool="default"}': "1x30 0x60" },
   },
   {
     alert: "BerthAddressConflict",
