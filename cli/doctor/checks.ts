@@ -3,6 +3,7 @@
  * the problems that its speakers report.
  */
 
+import { isInPrefix } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { runs } from "../../controller/ipam/pools/interval-set.ts";
 import {
   DISABLE_SERVICELB_HINT,
@@ -11,6 +12,7 @@ import {
 } from "../../controller/ipam/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
+import { findPrefixState, formatSuffixes } from "../../controller/view/ipv6-prefix.ts";
 import { mergeProblems } from "../../controller/view/problems.ts";
 import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
@@ -126,6 +128,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
   return [
     ...generalFindings,
     ...poolFindings,
+    ...listAdvertisedPrefixes(snapshot),
     ...pools.flatMap(({ name, warnings }) => warnings.map((message) => warning(`IPPool ${name}: ${message}`))),
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
@@ -212,18 +215,32 @@ function checkExternalIps(snapshot: Snapshot): readonly Finding[] {
     );
 }
 
+/** A prefix that is not advertised is among the problems of `buildStatus`. */
+function listAdvertisedPrefixes({ pools, context }: Snapshot): readonly Finding[] {
+  return pools.flatMap((pool) => {
+    const state = findPrefixState(context, pool.meta.name);
+    if (state?.isAdvertised !== true) return [];
+    return { isGood: true, message: `IPPool ${pool.meta.name}: ${formatList(formatSuffixes(pool))}. ${state.message}` };
+  });
+}
+
 /** Reports layer 2 pools with ranges that no node has an interface for. No node replies to ARP or NDP for those. */
 function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): readonly Finding[] {
   // Each speaker publishes its node's interfaces in its Lease.
   const nodeInterfaces = listNodesWithSpeakers(snapshot).flatMap(({ speaker }) => speaker?.interfaces ?? []);
   const bgpHint = snapshot.bgpPeers?.length ? `; ${USE_BGP_INSTEAD}` : "";
-  return snapshot.context.allocations.allocator.pools.flatMap(({ name, owned, l2, problems }) => {
+  return snapshot.context.allocations.allocator.pools.flatMap(({ name, owned, l2, problems, dynamic }) => {
     const podOverlap = problems.find(({ reason }) => reason === "PodCIDROverlap");
     const overlapWarning = podOverlap && warning(`IPPool ${name}: warning: ${podOverlap.message}`);
     if (!usesLayer2({ l2 })) return overlapWarning ?? [];
     if (nodeInterfaces.length === 0)
       return skipped(`IPPool ${name} was not checked: no speaker has reported its node's interfaces`);
-    const ranges = ([4, 6] as const).flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })));
+    // If the prefix is not advertised, that is the cause to report, and not the nodes' lack of an address in it.
+    const isPrefixMissing = findPrefixState(snapshot.context, name)?.isAdvertised === false;
+    const ranges = ([4, 6] as const)
+      .flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })))
+      .filter(({ family, first }) => !(isPrefixMissing && isInPrefix(dynamic, { family, value: first })));
+    if (isPrefixMissing && ranges.length === 0) return [];
     const withoutInterface = ranges.filter(({ family, first, last }) =>
       [first, last].some(
         (value) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value }).length === 0,
@@ -239,7 +256,7 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
     if (overlapWarning !== undefined) return overlapWarning;
     const note =
       l2.interfaces.length === 0
-        ? "all ranges are on the nodes' network"
+        ? `all ${isPrefixMissing ? "static " : ""}ranges are on the nodes' network`
         : "a node has an interface that matches spec.l2.interfaces";
     return { isGood, message: `IPPool ${name}: ${note}` };
   });

@@ -14,6 +14,7 @@ import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
 import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
+import { addressPrefixLinks, outsidePrefixLink } from "./ipv6-prefix.ts";
 import { buildExplanationWithTest } from "./next-steps.ts";
 import {
   announcementLinks,
@@ -27,8 +28,13 @@ import { trafficLinks } from "./traffic.ts";
 export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   const { allocations } = snapshot.context;
   const owner = ownerOf(allocations, ip);
-  const warning = owner.type === "vip" ? outsidePoolOrReservedLink(snapshot, owner.vip) : undefined;
-  const links = [warning ?? poolLink(snapshot, ip), controllerLink(snapshot), usageLink(owner, snapshot.wallMs)];
+  const vip = owner.type === "vip" ? owner.vip : undefined;
+  const links = [
+    (vip && outsidePoolOrReservedLink(snapshot, vip)) ?? poolLink(snapshot, ip),
+    controllerLink(snapshot),
+    ...addressPrefixLinks(snapshot.context, ip, vip),
+    usageLink(owner, snapshot.wallMs),
+  ];
   const subject = `Address ${formatIp(ip)}`;
   const isAssigned = owner.type === "vip" && owner.vip.services.length > 0;
   const externalLinks = externalIpLinks(snapshot, ip, isAssigned);
@@ -73,7 +79,9 @@ function poolLink({ context }: Snapshot, ip: Ip): Link {
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined) {
     const remedy = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
-    return { what: label, state: "broken", lines: ["not in any IPPool"], wayOut: remedy };
+    return (
+      outsidePrefixLink(context, ip) ?? { what: label, state: "broken", lines: ["not in any IPPool"], wayOut: remedy }
+    );
   }
   const reserved = findReservedAddress(pool, ip);
   if (reserved === undefined) return { what: label, state: "ok", lines: [pool.name] };

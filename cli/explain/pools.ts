@@ -3,6 +3,7 @@
 import { findPoolSpace } from "../../controller/ipam/allocation/allocator.ts";
 import { describeInvalidPool } from "../../controller/ipam/assignment/problems.ts";
 import type { PlanContext } from "../../controller/ipam/context.ts";
+import { lacksPrefix } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { size } from "../../controller/ipam/pools/interval-set.ts";
 import { quotaProblem, ruleProblem } from "../../controller/ipam/rules/pool-rules.ts";
 import {
@@ -64,6 +65,8 @@ function describeAvailability(
   const restriction = ruleProblem(context, service, poolSpace.pool);
   if (restriction !== undefined) return restriction.message;
   const perFamily = familiesOf(service).map((family: Family) => {
+    if (family === 6 && poolSpace.pool.owned[6] === undefined && lacksPrefix(poolSpace.pool.dynamic))
+      return "no IPv6 prefix";
     // Where two pools overlap, only one of them owns the shared addresses.
     if (poolSpace.pool.owned[family] === undefined) return `no IPv${family} addresses`;
     const free = size(poolSpace.free[family]);

@@ -23,6 +23,7 @@ import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
 import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
+import { servicePrefixLinks } from "./ipv6-prefix.ts";
 import { buildExplanationWithTest } from "./next-steps.ts";
 import { describePools } from "./pools.ts";
 import { returnRouteLinks } from "./return-route.ts";
@@ -37,6 +38,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Exp
     specLink,
     controllerLink(snapshot),
     ...vips.flatMap((vip) => outsidePoolOrReservedLink(snapshot, vip) ?? []),
+    ...servicePrefixLinks(snapshot.context, service, vips),
     addressLink(service, describePools(snapshot.context, service)),
     ...sharingLinks(snapshot, vips),
     ...serviceWarningLinks(snapshot, service),

@@ -9,6 +9,7 @@ import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
 import { poolNamedInMessage } from "../ipam/assignment/problems.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
+import { followsPrefix, waitsForPrefix } from "./ipv6-prefix.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -19,6 +20,8 @@ export interface ClusterCauses {
   readonly noSpeaker: readonly string[];
   /** By the name of an IPPool that is not Ready. */
   readonly pools: ReadonlyMap<string, string>;
+  /** By the name of an IPPool whose IPv6 prefix is missing or no longer advertised. */
+  readonly prefixes: ReadonlyMap<string, string>;
   /** By the name of a BGPPeer with a session that is down. */
   readonly downPeers: ReadonlyMap<string, string>;
   readonly connectedPeers: readonly string[];
@@ -65,6 +68,8 @@ function diagnoseLayer2(vip: VirtualIP, { context }: ClusterView, causes: Cluste
   const announced = findCondition(vip.conditions, "Announced");
   const fault = announced?.status === "False" ? announced : vip.conditions.find(isProblemCondition);
   if (fault === undefined) return undefined;
+  const lostPrefix = fault.reason === "NoInterface" && followsPrefix(context, vip) && causes.prefixes.get(vip.pool);
+  if (lostPrefix) return { status: fault.reason, problems: [addressProblem(vip, lostPrefix)] };
   const messages = problemsReportedBySpeakers(vip, context).flatMap(({ reason, message }) =>
     reason === "NoSpeaker" && causes.noSpeaker.length > 0 ? causes.noSpeaker : message,
   );
@@ -116,7 +121,8 @@ export function diagnoseService(service: Service, classLess: boolean, causes: Cl
     const { reason, message } = condition;
     if (reason === "Assigned") return undefined;
     const invalidPool = reason === "PoolNotReady" ? poolNamedInMessage(message) : undefined;
-    return diagnosis(reason, causes.pools.get(invalidPool ?? "") ?? message);
+    const [, missingPrefix] = [...causes.prefixes].find(([pool]) => waitsForPrefix(message, pool)) ?? [];
+    return diagnosis(reason, missingPrefix ?? causes.pools.get(invalidPool ?? "") ?? message);
   }
   if (service.ingress.length > 0) return undefined;
   const note =

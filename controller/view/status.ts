@@ -17,6 +17,7 @@ import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace, type PoolSpace } from "../ipam/allocation/allocator.ts";
+import { NO_PREFIX_TEXT } from "../ipam/pools/dynamic-ipv6.ts";
 import { size } from "../ipam/pools/interval-set.ts";
 import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
 import {
@@ -29,6 +30,7 @@ import {
   type SessionRow,
 } from "./bgp.ts";
 import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "./dead-nodes.ts";
+import { findPrefixState, formatSuffixes } from "./ipv6-prefix.ts";
 import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
 import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
 
@@ -212,18 +214,31 @@ function findClusterCauses(
       : [
           `No speaker is running on ${joinWithLimit(nodesWithoutSpeaker, MAX_NODES_PER_MESSAGE)}. Check: kubectl -n ${view.namespace} get pods -o wide`,
         ];
-  const pools = view.pools.flatMap(({ meta, conditions }) => {
-    const ready = findCondition(conditions, "Ready");
-    return ready?.status === "False" ? [[meta.name, `IPPool ${meta.name}: ${ready.message}`] as const] : [];
-  });
   return {
     noController: hasActiveController(view) ? undefined : noControllerMessage(view),
     noSpeaker: [...speakers, ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])])],
-    pools: new Map(pools),
+    ...findPoolCauses(view),
     downPeers: describeDownPeers(sessions),
     connectedPeers: [...new Set(sessions.flatMap(({ peer, isEstablished }) => (isEstablished ? peer : [])))],
     nodesWithSpeaker: new Set(nodes.flatMap(({ name, speaker }) => (speaker === "runs" ? name : []))),
   };
+}
+
+function findPoolCauses({ pools, context }: ClusterView): Pick<ClusterCauses, "pools" | "prefixes"> {
+  const causes = { pools: new Map<string, string>(), prefixes: new Map<string, string>() };
+  // Before a pool's first prefix, Ready only refers to the condition that has the cause. The two then make one line.
+  const reference = `spec.dynamicIPv6 ${NO_PREFIX_TEXT}`;
+  for (const { meta, conditions } of pools) {
+    const line = (message: string): string => `IPPool ${meta.name}: ${message}`;
+    const ready = findCondition(conditions, "Ready");
+    const prefix = findPrefixState(context, meta.name);
+    if (ready?.status === "False") causes.pools.set(meta.name, line(ready.message));
+    if (prefix === undefined || prefix.isAdvertised) continue;
+    const merged = ready?.message.includes(reference) && line(ready.message.replace(reference, () => prefix.message));
+    if (merged) causes.pools.set(meta.name, merged);
+    causes.prefixes.set(meta.name, merged || line(prefix.message));
+  }
+  return causes;
 }
 
 function clusterMessages(view: ClusterView, causes: ClusterCauses): readonly string[] {
@@ -234,6 +249,7 @@ function clusterMessages(view: ClusterView, causes: ClusterCauses): readonly str
     ...causes.noSpeaker,
     ...(withoutAgent.length === 0 ? [] : [agentNotReadyMessage(withoutAgent)]),
     ...causes.pools.values(),
+    ...causes.prefixes.values(),
     ...causes.downPeers.values(),
   ];
 }
@@ -269,7 +285,8 @@ function poolRow(pool: IPPool, space: PoolSpace | undefined): PoolRow {
   // While the spec is invalid, the allocator has the last valid one.
   const mode = announcementMode(space?.pool ?? pool);
   const warnings = findSpecWarnings(pool).map(({ message }) => message);
-  return { name: pool.meta.name, addresses: pool.addresses.join(", "), use, mode, warnings };
+  const addresses = [...pool.addresses, ...formatSuffixes(pool)].join(", ");
+  return { name: pool.meta.name, addresses, use, mode, warnings };
 }
 
 /** `bgpNodes` names each node once for every address that it announces by BGP. */
