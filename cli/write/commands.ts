@@ -8,17 +8,20 @@
 
 import { vipsOfPool, vipsOfService } from "../../controller/ipam/allocation/allocations.ts";
 import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
-import { familyOfVipName } from "../../controller/ipam/allocation/vips.ts";
+import { familyOfVipName, ipOfVipName } from "../../controller/ipam/allocation/vips.ts";
+import { isSuffix, suffixOf } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { isOutsidePool } from "../../controller/ipam/rules/pool-source.ts";
 import {
   IPS_ANNOTATION,
   parseRequest,
   RENUMBER_ANNOTATION,
   renumberPrefix,
+  requestedIps,
   requestsSpecificAddress,
 } from "../../controller/ipam/rules/requests.ts";
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
-import { type Family, formatIp } from "../../lib/address/ip.ts";
+import { followsPrefix } from "../../controller/view/ipv6-prefix.ts";
+import { checkUsable, type Family, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { announcementMode } from "../../lib/model/bgp/rules.ts";
@@ -152,10 +155,17 @@ export async function pinAddresses(session: WriteSession, allNamespaces: boolean
   const snapshot = await readCluster(api);
   const inScope = snapshot.services.filter(({ meta }) => allNamespaces || meta.namespace === namespace);
   const pins = inScope
-    .map((service) => ({ service, addresses: vipsOfSubject(snapshot, { service }).map((vip) => vip.address) }))
-    .filter(({ addresses }) => addresses.length > 0);
-  for (const { service, addresses } of pins) {
+    .map((service) => ({ service, vips: vipsOfSubject(snapshot, { service }) }))
+    .filter(({ vips }) => vips.length > 0);
+  for (const { service, vips } of pins) {
     const key = serviceKey(service.meta);
+    const suffixes = vips.map((vip) => suffixToPin(snapshot, service, vip));
+    const addresses = vips.map(({ address }, index) => (suffixes[index] ? formatIp(suffixes[index]) : address));
+    const unusable = suffixes.find((suffix) => suffix !== undefined && !checkUsable(suffix).ok);
+    if (unusable !== undefined) {
+      printLine(`${key} not pinned: the suffix ${formatIp(unusable)} cannot be requested. Request another one`);
+      continue;
+    }
     if (hasUnmetRequest(service, addresses)) {
       printLine(
         `${key} not pinned: its current request is not satisfied. For details, run: kubectl berth explain svc/${key}`,
@@ -170,6 +180,18 @@ export async function pinAddresses(session: WriteSession, allNamespaces: boolean
     ? "any namespace"
     : `namespace "${namespace}". Use -n for another namespace, or -A for all`;
   printLine(`No Services with an address found in ${scopeText}`);
+}
+
+/**
+ * The suffix to request instead of the address, if there is one. A request for the full address would keep the Service
+ * in the old prefix after a change. An existing request keeps its form.
+ */
+function suffixToPin({ context }: Snapshot, service: Service, vip: VirtualIP): Ip | undefined {
+  const ip = ipOfVipName(vip.meta.name);
+  if (ip?.family !== 6) return undefined;
+  const requested = requestedIps(service).find(({ family }) => family === 6);
+  const isSuffixWanted = requested === undefined ? followsPrefix(context, vip) : isSuffix(requested);
+  return isSuffixWanted ? suffixOf(ip) : undefined;
 }
 
 /**

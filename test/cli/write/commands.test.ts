@@ -130,6 +130,28 @@ test("pin: makes each Service request its current address", async () => {
   expect(elsewhere.written).toEqual([]);
 });
 
+test.each([
+  ["the suffix of an address in the prefix", "2001:db8:a::53", undefined, "pinned to ::53"],
+  ["the suffix of an address in an earlier prefix", "2001:db8:9::53", undefined, "pinned to ::53"],
+  ["a static address with the same suffix in full", "fd00::53", undefined, "pinned to fd00::53"],
+  ["a requested suffix again", "2001:db8:a::53", "::53", "pinned to ::53"],
+  ["a requested address again", "2001:db8:a::53", "2001:db8:a::53", "pinned to 2001:db8:a::53"],
+  ["nothing if another suffix is requested", "2001:db8:a::53", "::54", "not pinned: its current request"],
+  ["nothing for the loopback address's suffix", "2001:db8:a::1", undefined, "not pinned: the suffix ::1 cannot"],
+])("pin with dynamicIPv6 writes %s", async (_name, address, request, result) => {
+  const lan = pool("lan", ["fd00::53"], { dynamicIPv6: { suffixes: ["::1-::ff"] } });
+  const annotations = request === undefined ? {} : { "berth.dev/ips": request };
+  const { session, written, printed, print } = createSession({
+    ippools: [{ ...fields(lan), status: { ipv6Prefix: "2001:db8:a::/64" } }],
+    services: [service("web", { ip: address, annotations, spec: { ipFamilies: ["IPv6"] } })],
+    virtualips: [vip(address, "web")],
+  });
+  await pinAddresses(session, false, print);
+  expect(printed).toEqual([expect.stringContaining(`default/web ${result}`)]);
+  const [, pinned] = result.split("pinned to ");
+  expect(written).toEqual(pinned === undefined ? [] : [`services/web {"berth.dev/ips":"${pinned}"}`]);
+});
+
 test("renumber: moves Services that are outside the pool, unless they request their address explicitly", async () => {
   const named = service("named", {
     ip: "10.0.0.11",
