@@ -121,7 +121,9 @@ export function diagnoseService(service: Service, classLess: boolean, causes: Cl
     const { reason, message } = condition;
     if (reason === "Assigned") return undefined;
     const invalidPool = reason === "PoolNotReady" ? poolNamedInMessage(message) : undefined;
-    const [, missingPrefix] = [...causes.prefixes].find(([pool]) => waitsForPrefix(message, pool)) ?? [];
+    // A pending Service with another reason has a second cause, which only its own message names.
+    const prefixes = reason === "PoolNotReady" || condition.status === "True" ? [...causes.prefixes] : [];
+    const [, missingPrefix] = prefixes.find(([pool]) => waitsForPrefix(message, pool)) ?? [];
     return diagnosis(reason, missingPrefix ?? causes.pools.get(invalidPool ?? "") ?? message);
   }
   if (service.ingress.length > 0) return undefined;

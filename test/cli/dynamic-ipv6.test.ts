@@ -124,6 +124,12 @@ describe("status", () => {
     expect(await problemsWith(`${NOT_READY.message}; It overlaps`)).toEqual([`${CAUSE_LINE}; It overlaps`]);
   });
 
+  test("keeps a waiting Service's other problem", async () => {
+    const message = `No free IPv4 addresses; ${WAITING}`;
+    const services = [service("web", { condition: ["PoolExhausted", message] })];
+    expect((await status({ ...WITHOUT_PREFIX, services })).problems).toEqual([CAUSE_LINE, `default/web: ${message}`]);
+  });
+
   test("suspects an old controller if the pool has no IPv6Prefix condition", async () => {
     expect((await status({ ...HEALTHY_CLUSTER, ippools: [dynamicPool({})] })).problems).toEqual([
       expect.stringMatching(/^IPPool lan: The controller has not looked for an IPv6 prefix.* up to date$/),
