@@ -93,7 +93,7 @@ export async function createNetwork(plan: LabPlan): Promise<void> {
 }
 
 /** Matches the namespaces of a lab of any size. Tests that create their own use longer names after the prefix. */
-const labNamespace = new RegExp(`^${prefix}(switch|cp|remote|[nc]\\d)$`);
+const labNamespace = new RegExp(`^${prefix}(switch|cp|remote|[ncr]\\d)$`);
 
 /** Removes the lab's namespaces and this machine's link to the API server, if they exist. */
 export async function removeNetwork(): Promise<void> {
