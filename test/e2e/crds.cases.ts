@@ -159,6 +159,27 @@ export const poolCases: readonly CrdCase[] = [
   { name: "no addresses", object: pool({ addresses: [] }), refusal: ["spec.addresses"] },
   { name: "addresses left out", object: pool({}), refusal: ["spec.addresses", "Required"] },
   {
+    name: "only dynamicIPv6",
+    object: pool({ dynamicIPv6: { suffixes: ["::1:0-::1:ff", "::2:0/120"], within: "2001:db8::/32" } }),
+    refusal: undefined,
+  },
+  { name: "no suffixes", object: pool({ dynamicIPv6: {} }), refusal: ["spec.dynamicIPv6.suffixes", "Required"] },
+  ...["2001:db8::1:0/120", "10.1.0.0/24"].map((text) => ({
+    name: `suffixes: ${text}`,
+    object: pool({ dynamicIPv6: { suffixes: [text] } }),
+    refusal: ["spec.dynamicIPv6.suffixes[0]", `'${text}' is not a range of IPv6 suffixes`],
+  })),
+  ...["2001:db8::/80", "10.0.0.0/8", "lan"].map((within) => ({
+    name: `within: ${within}`,
+    object: pool({ dynamicIPv6: { suffixes: ["::1:0/120"], within } }),
+    refusal: ["spec.dynamicIPv6.within", `'${within}' is not an IPv6 CIDR of length 64 or less`],
+  })),
+  {
+    name: "dynamicIPv6 with bgp",
+    object: pool({ dynamicIPv6: { suffixes: ["::1:0/120"] }, bgp: {} }),
+    refusal: ["spec.dynamicIPv6", "must not be combined with bgp"],
+  },
+  {
     name: "an invalid interface name",
     object: pool({ addresses: ["10.1.0.0/24"], l2: { interfaces: ["/dev/eth0"] } }),
     refusal: ["spec.l2.interfaces[0]", "'/dev/eth0' is not an interface name or glob"],
