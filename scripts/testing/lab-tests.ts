@@ -48,6 +48,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   connections: 450,
   "connections-off": 150,
   diagnosis: 190,
+  "dynamic-ipv6": 270,
+  "dynamic-ipv6-rollback": 135,
   "early-sigterm": 90,
   examples: 75,
   failover: 125,

@@ -12,6 +12,8 @@ interface PoolObject {
     readonly assignedIPv4?: number;
     readonly availableIPv4?: number;
     readonly lastValidSpec?: object;
+    readonly addresses?: string;
+    readonly ipv6Prefix?: string;
     readonly conditions?: readonly ConditionObject[];
   };
 }
