@@ -3,8 +3,8 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `dead-node/`, `connections/`, BGP and `versus/` figures have
- * their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
+ * which is started and stopped for them, except that the `dead-node/`, `connections/`, `lan/`, BGP and `versus/` figures
+ * have their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
  */
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
@@ -14,6 +14,7 @@ import { connectionsNames, measureConnections } from "./connections/measure.ts";
 import { deadNodeNames, measureDeadNodeRows } from "./dead-node/measure.ts";
 import { type Figure, formatFigure, namesFor, printFigures } from "./figures.ts";
 import { inNewLab } from "./fixture.ts";
+import { lanNames, measureLan } from "./lan.ts";
 import { failoverFigures } from "./matrix/measure.ts";
 import { memoryFigures } from "./memory.ts";
 import { measureResponder } from "./responder/measure.ts";
@@ -46,6 +47,7 @@ const allNames: readonly string[] = [
   ...figures.map(({ name }) => name),
   ...deadNodeNames,
   ...connectionsNames,
+  ...lanNames,
   ...bgpNames,
   ...versusNames,
 ];
@@ -71,6 +73,7 @@ async function main(only: string): Promise<void> {
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureDeadNodeRows(chosen);
   await measureConnections(chosen);
+  await measureLan(chosen);
   await measureBgp(chosen);
   await measureVersus(chosen);
 }
