@@ -7,6 +7,7 @@ import { isRenewed, type Renewal } from "../../lib/model/speaker-lease.ts";
 interface Entry {
   readonly renewal: Renewal;
   readonly renewedMs: number;
+  readonly isFirstSeen: boolean;
 }
 
 export class LeaseTracker {
@@ -21,7 +22,8 @@ export class LeaseTracker {
       return false;
     }
     if (!this.isUnseen(node, lease)) return false;
-    this.#entries.set(node, { renewal: { instance: lease.instance, renewTime: lease.renewTime }, renewedMs: nowMs });
+    const renewal = { instance: lease.instance, renewTime: lease.renewTime };
+    this.#entries.set(node, { renewal, renewedMs: nowMs, isFirstSeen: !this.#entries.has(node) });
     this.#latestRenewalMs = nowMs;
     return true;
   }
@@ -29,6 +31,11 @@ export class LeaseTracker {
   /** When the Lease was last renewed, or first seen. -Infinity if the node has none. */
   renewedMs(node: string): number {
     return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Whether `renewedMs` is only when the Lease was first seen, so that its last renewal may be days old. */
+  isFirstSeen(node: string): boolean {
+    return this.#entries.get(node)?.isFirstSeen === true;
   }
 
   /** When any Lease was last renewed, including those deleted since. */

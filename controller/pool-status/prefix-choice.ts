@@ -25,7 +25,7 @@ export interface NodeReport {
 export interface PrefixInput {
   readonly dynamic: DynamicIPv6;
   readonly reports: readonly NodeReport[];
-  /** The selected nodes whose report is missing, but expected soon. */
+  /** The selected nodes whose report is missing or may be out of date, but expected soon. */
   readonly awaited: readonly string[];
   /** For a pool without a prefix: those in which its Services have addresses, for example from a static range. */
   readonly inUse: ReadonlySet<string>;

@@ -36,7 +36,7 @@ export interface PrefixDecision {
   readonly condition: DesiredCondition;
   /** The condition deserves an event now. */
   readonly shouldWarn?: boolean;
-  /** Set while a change waits: the time until it is due. */
+  /** Set while a change waits: the time until the next decision is due. */
   readonly waitMs?: number;
 }
 
@@ -64,7 +64,8 @@ export class PrefixTracker {
     this.#prefix = dynamic.prefix;
     const current = dynamic.prefix === undefined ? undefined : formatIpv6Prefix({ family: 6, value: dynamic.prefix });
     const inUse = new Set(current === undefined ? prefixesInUse(allocations, pool.meta.name, dynamic) : []);
-    const { reason, message, prefix } = choosePrefix({ dynamic, inUse, ...this.#collectReports(l2, current, now) });
+    const { reports, awaited } = this.#collectReports(l2, current, now);
+    const { reason, message, prefix } = choosePrefix({ dynamic, inUse, reports, awaited });
     const key = `${reason} ${prefix}`;
     if (key !== this.#latest.key) this.#latest = { key, sinceMs: now, hasWarned: false };
     const type = PREFIX_CONDITION;
@@ -72,7 +73,10 @@ export class PrefixTracker {
       const shouldWarn = !this.#latest.hasWarned && now - this.#latest.sinceMs >= WARN_AFTER_MS;
       this.#latest.hasWarned ||= shouldWarn;
       const note = current === undefined ? "" : `. Services keep their addresses in ${current}`;
-      return { prefix: current, condition: { type, status: "False", reason, message: message + note }, shouldWarn };
+      const condition = { type, status: "False", reason, message: message + note } as const;
+      // A renewal of a Lease causes no reconcile.
+      const isRenewalAwaited = reports.some(({ node }) => awaited.includes(node));
+      return { prefix: current, condition, shouldWarn, ...(isRenewalAwaited ? { waitMs: CONFIRM_MS } : {}) };
     }
     const waitMs = Math.max(this.#latest.sinceMs + CONFIRM_MS, this.#changedMs + MIN_CHANGE_INTERVAL_MS) - now;
     if (prefix === current || waitMs <= 0) return { prefix, condition: { type, status: "True", reason, message } };
@@ -97,7 +101,9 @@ export class PrefixTracker {
     // decide alone.
     this.#silentSinceMs = reports.length === 0 ? new Map() : silentSinceMs;
     const awaited = [...silentSinceMs].filter(([, sinceMs]) => now - sinceMs < REPORT_WAIT_MS).map(([node]) => node);
-    return { reports, awaited };
+    // To a controller that has just started, a node that has been off for days looks alive, with the prefixes of then.
+    const unconfirmed = reports.map(({ node }) => node).filter((node) => renewals.isFirstSeen(node));
+    return { reports, awaited: [...awaited, ...unconfirmed] };
   }
 }
 

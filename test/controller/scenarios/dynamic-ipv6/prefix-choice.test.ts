@@ -122,6 +122,17 @@ describe("Services keep their addresses", () => {
     expect(cluster.prefix()).toBe(A);
   });
 
+  test("when a restarted controller finds an earlier prefix in the Leases of nodes that are off", async () => {
+    const cluster = await servedCluster();
+    for (const node of ["n2", "n3"]) cluster.alive.delete(node);
+    cluster.advertise([B], ["n1"]);
+    await cluster.settle(150_000);
+    cluster.advertise([], ["n1"]);
+    cluster.restart();
+    await cluster.settle(90_000);
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1", `${B}1:0`]);
+  });
+
   test("when a node on another network is the first to return after an outage", async () => {
     const cluster = await servedCluster();
     cluster.alive.clear();
