@@ -14,12 +14,16 @@ import { type DynamicIPv6, parseAllowedPrefix } from "../ipam/pools/dynamic-ipv6
 const MAX_NAMES_PER_MESSAGE = 8;
 const ACCEPT_RA_HINT = "Set the sysctl net.ipv6.conf.INTERFACE.accept_ra to 2, or enable it in the network manager";
 
+type InterfaceNames = { readonly name: string; readonly altNames?: readonly string[] | undefined };
+
 /** What one node sees on the interfaces that the pool may use. */
 export interface NodeReport {
   readonly node: string;
   readonly advertised: ReadonlySet<string>;
   /** The advertised prefixes in which the node has an address. */
   readonly configured: ReadonlySet<string>;
+  /** The prefixes that are left out of `advertised`, because they are on another network than the pool's prefix. */
+  readonly elsewhere: ReadonlySet<string>;
 }
 
 export interface PrefixInput {
@@ -41,29 +45,52 @@ export type PrefixChoice = { readonly message: string } & (
 );
 
 /**
- * `globs` is the pool's `l2.interfaces`, and `current` its prefix. Returns undefined if the speaker has not reported, or
- * cannot know whether that prefix is still advertised because the interface has lost carrier.
+ * The subnets that identify the network of the prefix: all those of each interface that has an address in it. Nodes keep
+ * such an address for a while after the prefix is withdrawn, and so does the Lease of a node that is off.
+ */
+export function subnetsBeside(
+  prefix: string | undefined,
+  leases: readonly RawNodeNetworks[],
+  globs: readonly string[],
+): ReadonlySet<string> {
+  const interfaces = leases.flatMap(({ interfacesJson }) => parseInterfaces(interfacesJson));
+  const onNetwork = interfaces.filter((link) => isSelected(link, globs) && link.subnets.includes(prefix ?? ""));
+  return new Set(onNetwork.flatMap(({ subnets }) => subnets));
+}
+
+function isSelected({ name, altNames = [] }: InterfaceNames, globs: readonly string[]): boolean {
+  return globs.length === 0 || globs.some((glob) => [name, ...altNames].some((one) => matchesGlob(glob, one)));
+}
+
+/**
+ * `globs` is the pool's `l2.interfaces`, `current` its prefix, and `network` the result of `subnetsBeside`. Returns
+ * undefined if the speaker has not reported, or cannot know whether that prefix is still advertised because the
+ * interface has lost carrier.
  */
 export function readReport(
   lease: RawNodeNetworks,
   globs: readonly string[],
   current: string | undefined,
+  network: ReadonlySet<string>,
 ): NodeReport | undefined {
   const entries = parseIpv6Prefixes(lease.ipv6PrefixesJson ?? "");
   if (entries === undefined) return undefined;
   const interfaces = parseInterfaces(lease.interfacesJson);
-  const report = { node: lease.node, advertised: new Set<string>(), configured: new Set<string>() };
+  const [advertised, configured, elsewhere] = [new Set<string>(), new Set<string>(), new Set<string>()];
   let isDisconnected = false;
   for (const { interface: name, prefix } of entries) {
-    const { altNames = [], addresses = [], carrier = false } = interfaces.find((one) => one.name === name) ?? {};
-    if (globs.length > 0 && !globs.some((glob) => [name, ...altNames].some((one) => matchesGlob(glob, one)))) continue;
+    const link = interfaces.find((one) => one.name === name);
+    const { addresses = [], subnets = [], carrier = false } = link ?? {};
+    if (!isSelected(link ?? { name }, globs)) continue;
     isDisconnected ||= !carrier && prefix === current;
     if (!carrier) continue;
-    report.advertised.add(prefix);
+    const isOnNetwork = prefix === current || network.size === 0 || subnets.some((subnet) => network.has(subnet));
+    (isOnNetwork ? advertised : elsewhere).add(prefix);
     if (addresses.map(parseIp).some((ip) => ip.ok && ip.value.family === 6 && formatIpv6Prefix(ip.value) === prefix))
-      report.configured.add(prefix);
+      configured.add(prefix);
   }
-  return isDisconnected && !report.advertised.has(current ?? "") ? undefined : report;
+  if (isDisconnected && !advertised.has(current ?? "")) return undefined;
+  return { node: lease.node, advertised, configured, elsewhere };
 }
 
 export function choosePrefix({ dynamic, reports, awaited, inUse }: PrefixInput): PrefixChoice {
@@ -76,6 +103,11 @@ export function choosePrefix({ dynamic, reports, awaited, inUse }: PrefixInput):
       reports.length === 0 ? "No speaker on a selected node has" : `The speakers on ${list(awaited)} have not`;
     const message = `${subject} reported IPv6 prefixes. If this lasts, check spec.l2.nodeSelector, the nodes' links, and that the speakers are running and up to date`;
     return { reason: "WaitingForSpeakers", message };
+  }
+  const elsewhere = [...new Set(reports.flatMap((report) => [...report.elsewhere]))].sort();
+  if (all.length === 0 && elsewhere.length > 0) {
+    const message = `The routers advertise prefixes only on other networks: ${list(elsewhere)}. Check the router, or select one with spec.dynamicIPv6.within`;
+    return { reason: "NotAdvertised", message };
   }
   if (allowed.length === 0) {
     const message =

@@ -14,7 +14,7 @@ import { ipOfVipName } from "../ipam/allocation/vips.ts";
 import { type DynamicIPv6, hasSuffix, PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
 import type { PoolEntry } from "../ipam/pools/pools.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
-import { choosePrefix, type NodeReport, type PrefixInput, readReport } from "./prefix-choice.ts";
+import { choosePrefix, type NodeReport, type PrefixInput, readReport, subnetsBeside } from "./prefix-choice.ts";
 
 /** How long a node without a report blocks a change. Its speaker may be restarting, and still know the old prefix. */
 const REPORT_WAIT_MS = 60_000;
@@ -89,11 +89,14 @@ export class PrefixTracker {
     const { nodes, leases, renewals } = this.#caches;
     const reports: NodeReport[] = [];
     const silentSinceMs = new Map<string, number>();
-    for (const lease of leases.list()) {
+    const selected = leases.list().filter((lease) => {
       const node = nodes.get(lease.node);
-      if (node === undefined || !matchesSelector(l2.nodeSelector, node.labels)) continue;
+      return node !== undefined && matchesSelector(l2.nodeSelector, node.labels);
+    });
+    const network = subnetsBeside(current, selected, l2.interfaces);
+    for (const lease of selected) {
       const isLive = now - renewals.renewedMs(lease.node) < LEASE_EXPIRY_MS;
-      const report = isLive ? readReport(lease, l2.interfaces, current) : undefined;
+      const report = isLive ? readReport(lease, l2.interfaces, current, network) : undefined;
       if (report === undefined) silentSinceMs.set(lease.node, this.#silentSinceMs.get(lease.node) ?? now);
       else reports.push(report);
     }

@@ -21,6 +21,8 @@ interface Link {
   /** The prefixes in which the node has an address. Defaults to all. */
   readonly configured?: readonly string[];
   readonly carrier?: boolean;
+  /** The IPv4 subnet. Defaults to that of the LAN. */
+  readonly subnet?: string;
 }
 
 export class LanCluster extends TestCluster {
@@ -44,13 +46,15 @@ export class LanCluster extends TestCluster {
   /** `links` is by interface name. */
   report(node: string, links: Readonly<Record<string, Link>>): void {
     if (this.api.get("nodes", node) === undefined) this.speaker(node, []);
-    const interfaces = Object.entries(links).map(([name, { prefixes, configured = prefixes, carrier = true }]) => ({
-      name,
-      mac: "02:00:00:00:00:01",
-      subnets: ["10.0.0.0/24", ...configured.map((prefix) => `${prefix}/64`)],
-      carrier,
-      addresses: configured.map((prefix) => `${prefix}ffff:${node.slice(1)}`),
-    }));
+    const interfaces = Object.entries(links).map(
+      ([name, { prefixes, configured = prefixes, carrier = true, subnet }]) => ({
+        name,
+        mac: "02:00:00:00:00:01",
+        subnets: [subnet ?? "10.0.0.0/24", ...configured.map((prefix) => `${prefix}/64`)],
+        carrier,
+        addresses: configured.map((prefix) => `${prefix}ffff:${node.slice(1)}`),
+      }),
+    );
     const entries = Object.entries(links).flatMap(([name, { prefixes }]) =>
       prefixes.map((prefix) => ({ interface: name, prefix: `${prefix}/64`, router: "fe80::1" })),
     );

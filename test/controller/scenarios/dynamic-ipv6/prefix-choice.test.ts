@@ -133,6 +133,29 @@ describe("Services keep their addresses", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.0.1", `${B}1:0`]);
   });
 
+  test("when the prefix is withdrawn, and the nodes have another one on a second network", async () => {
+    const cluster = await servedCluster();
+    const iot = { prefixes: [C], subnet: "10.0.20.0/24" };
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [], configured: [A] }, iot });
+    await cluster.settle(90_000);
+    expect(cluster.prefix()).toBe(A);
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [B], configured: [A, B] }, iot });
+    await cluster.settle(1_000);
+    expect(cluster.prefix()).toBe(B);
+  });
+
+  test("when only a node on another network is left running, until within excludes the prefix", async () => {
+    const cluster = await servedCluster();
+    cluster.report("n3", { eth0: { prefixes: [C], subnet: "10.0.20.0/24" } });
+    for (const node of ["n1", "n2"]) cluster.alive.delete(node);
+    await cluster.settle(150_000);
+    expect(cluster.prefix()).toBe(A);
+    expect(cluster.prefixCondition()).toMatch(/^False NotAdvertised: .*only on other networks: 2001:db8:c::.64/);
+    cluster.editPool("lan", { dynamicIPv6: { within: `${C}/48` } });
+    await cluster.settle();
+    expect(cluster.prefix()).toBe(C);
+  });
+
   test("when a node on another network is the first to return after an outage", async () => {
     const cluster = await servedCluster();
     cluster.alive.clear();
