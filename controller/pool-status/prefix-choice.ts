@@ -35,12 +35,16 @@ export interface PrefixInput {
   readonly inUse: ReadonlySet<string>;
 }
 
-/** `reason` and `message` are for the pool's condition. Without `prefix`, the pool keeps the one that it has. */
+/**
+ * `reason` and `message` are for the pool's condition. Without `prefix`, the pool keeps the one that it has. `hasRival`
+ * means that another prefix lost only because fewer nodes have an address in it.
+ */
 export type PrefixChoice = { readonly message: string } & (
-  | { readonly reason: "Advertised"; readonly prefix: string }
+  | { readonly reason: "Advertised"; readonly prefix: string; readonly hasRival?: boolean }
   | {
       readonly reason: "WaitingForSpeakers" | "NotAdvertised" | "TooFewNodes" | "NoNodeAddress" | "Ambiguous";
       readonly prefix?: undefined;
+      readonly hasRival?: undefined;
     }
 );
 
@@ -133,7 +137,7 @@ function chooseNewPrefix(candidates: readonly string[], reports: readonly NodeRe
     const message = `${list(best)} are advertised to equally many nodes. Select one with spec.dynamicIPv6.within, spec.l2.interfaces or spec.l2.nodeSelector`;
     return { reason: "Ambiguous", message };
   }
-  if (withMajority.length > 0) return describeAdvertised(prefix, reports);
+  if (withMajority.length > 0) return { ...describeAdvertised(prefix, reports), hasRival: withMajority.length > 1 };
   const nodes = advertisedTo(prefix).map(({ node }) => node);
   const message = `${prefix} is advertised to only ${nodes.length} of ${reports.length} selected nodes (${list(nodes)}). If the others are on another network, set spec.l2.nodeSelector`;
   return { reason: "TooFewNodes", message };
@@ -147,7 +151,7 @@ function withMostNodes(
   return prefixes.filter((prefix) => nodesOf(prefix).length === most);
 }
 
-function describeAdvertised(prefix: string, reports: readonly NodeReport[]): PrefixChoice {
+function describeAdvertised(prefix: string, reports: readonly NodeReport[]): Extract<PrefixChoice, { prefix: string }> {
   const lacking = reports.filter(({ advertised, configured }) => advertised.has(prefix) && !configured.has(prefix));
   const note = `, but these nodes have no address in it: ${list(lacking.map(({ node }) => node))}. ${ACCEPT_RA_HINT}`;
   return { reason: "Advertised", prefix, message: `A router advertises ${prefix}${lacking.length > 0 ? note : ""}` };

@@ -20,6 +20,8 @@ import { choosePrefix, type NodeReport, type PrefixInput, readReport, subnetsBes
 const REPORT_WAIT_MS = 60_000;
 /** How long a new prefix must stay the choice. Routers delay their advertisements by up to this (RFC 4861 6.2.6). */
 const CONFIRM_MS = 500;
+/** The same if it has a rival, in which the nodes may be about to finish duplicate address detection. */
+const CONFIRM_WITH_RIVAL_MS = 4_000;
 const MIN_CHANGE_INTERVAL_MS = 60_000;
 /** An ordinary change passes through problems such as NoNodeAddress, so only one that lasts this long gets an event. */
 const WARN_AFTER_MS = 10_000;
@@ -65,7 +67,7 @@ export class PrefixTracker {
     const current = dynamic.prefix === undefined ? undefined : formatIpv6Prefix({ family: 6, value: dynamic.prefix });
     const inUse = new Set(current === undefined ? prefixesInUse(allocations, pool.meta.name, dynamic) : []);
     const { reports, awaited } = this.#collectReports(l2, current, now);
-    const { reason, message, prefix } = choosePrefix({ dynamic, inUse, reports, awaited });
+    const { reason, message, prefix, hasRival } = choosePrefix({ dynamic, inUse, reports, awaited });
     const key = `${reason} ${prefix}`;
     if (key !== this.#latest.key) this.#latest = { key, sinceMs: now, hasWarned: false };
     const type = PREFIX_CONDITION;
@@ -78,7 +80,8 @@ export class PrefixTracker {
       const isRenewalAwaited = reports.some(({ node }) => awaited.includes(node));
       return { prefix: current, condition, shouldWarn, ...(isRenewalAwaited ? { waitMs: CONFIRM_MS } : {}) };
     }
-    const waitMs = Math.max(this.#latest.sinceMs + CONFIRM_MS, this.#changedMs + MIN_CHANGE_INTERVAL_MS) - now;
+    const confirmMs = hasRival === true ? CONFIRM_WITH_RIVAL_MS : CONFIRM_MS;
+    const waitMs = Math.max(this.#latest.sinceMs + confirmMs, this.#changedMs + MIN_CHANGE_INTERVAL_MS) - now;
     if (prefix === current || waitMs <= 0) return { prefix, condition: { type, status: "True", reason, message } };
     const changing = `The prefix is about to change to ${prefix}. It changes at most once a minute`;
     const condition = { type, status: "False", reason: "Changing", message: changing } as const;

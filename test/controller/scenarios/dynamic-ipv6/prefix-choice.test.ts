@@ -156,6 +156,15 @@ describe("Services keep their addresses", () => {
     expect(cluster.prefix()).toBe(C);
   });
 
+  test("when a second router's prefix leads only until the nodes have addresses in the new one", async () => {
+    const cluster = await servedCluster();
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [B, C], configured: [A, C] } });
+    await cluster.settle(3_000);
+    cluster.advertise([B, C]);
+    await cluster.settle();
+    expect([cluster.prefix(), cluster.prefixCondition()]).toEqual([A, expect.stringMatching(/^False Ambiguous/)]);
+  });
+
   test("when a node on another network is the first to return after an outage", async () => {
     const cluster = await servedCluster();
     cluster.alive.clear();
