@@ -3,7 +3,7 @@
  * run, which separates the pods, the announcement and the node.
  */
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
-import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
+import { formatSelector, type PortMapping, type ServiceDetails } from "../cluster/service-details.ts";
 import { buildExplanation, type Explanation, type Link, skippedLink } from "./explanation.ts";
 
 /** Where traffic for an address enters the cluster. The optional fields are missing if they are not known. */
@@ -40,17 +40,25 @@ export function buildExplanationWithTest(
   )
     return buildExplanation(subject, links, summary);
   const devices = isRoutedOnly(entry) || entry.mode === "both" ? "switches, routers" : "switches";
-  const unchecked = skippedLink("Connection", `firewalls, the CNI, ${devices}, and whether the pods listen`);
+  const unchecked = skippedLink(
+    "Connection",
+    `firewalls, the CNI, ${devices}, and whether ${backendsOf(service)} listen`,
+  );
   const test = `To test from a machine ${isRoutedOnly(entry) ? "behind the router" : "on the same network"}, ${connectInstruction(entry.address, port.port, port)}`;
   const explanation = buildExplanation(subject, [...links, unchecked], `${summary}. ${test}`);
   const hasWarning = links.some(({ wayOut }) => wayOut !== undefined);
   return { ...explanation, nextSteps: [...(hasWarning ? [test] : []), ...describeOutcomes(entry, service, port)] };
 }
 
-function describeOutcomes(entry: EntryPoint, { sourceRanges }: ServiceDetails, port: PortMapping): readonly string[] {
+/** The endpoints of a Service without a selector, such as the API server's, need not be pods. */
+function backendsOf({ selector }: ServiceDetails): string {
+  return formatSelector(selector) === "" ? "the endpoints" : "the pods";
+}
+
+function describeOutcomes(entry: EntryPoint, service: ServiceDetails, port: PortMapping): readonly string[] {
   const { node = isRoutedOnly(entry) ? "an announcing node" : "the announcing node", ip = "NODE_IP" } =
     entry.holder ?? {};
-  const refused = `If the connection is refused, check that the pods listen on targetPort ${port.targetPort}`;
+  const refused = `If the connection is refused, check that ${backendsOf(service)} listen on targetPort ${port.targetPort}`;
   if (port.nodePort === undefined) {
     return [
       refused,
@@ -59,7 +67,8 @@ function describeOutcomes(entry: EntryPoint, { sourceRanges }: ServiceDetails, p
       `If packets arrive but get no reply, ${nodeRemedy(entry)}`,
     ];
   }
-  const rangesHint = sourceRanges.length === 0 ? "" : "check the source ranges, which do not apply to it. Then ";
+  const rangesHint =
+    service.sourceRanges.length === 0 ? "" : "check the source ranges, which do not apply to it. Then ";
   return [
     refused,
     `If it times out, try the NodePort on ${node}, which does not depend on Berth. To do so, ${connectInstruction(ip, port.nodePort, port)}`,

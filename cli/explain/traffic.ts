@@ -149,5 +149,5 @@ function describeEndpoints({ hasAny, ready, serving }: FamilyEndpoints): string 
   const formatNodes = (nodes: ReadonlySet<string>): string => formatList([...nodes].sort());
   if (ready.size > 0) return `ready on ${formatNodes(ready)}`;
   if (serving.size > 0) return `only terminating pods, on ${formatNodes(serving)}`;
-  return hasAny ? "ready, but not on a node of this cluster" : "no pod is ready";
+  return hasAny ? "ready, without a node name" : "no pod is ready";
 }

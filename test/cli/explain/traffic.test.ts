@@ -190,3 +190,10 @@ test("accepts a resource type and a name as two arguments", () => {
       reason: expect.stringContaining("too many arguments"),
     });
 });
+
+test("a Service without a selector has endpoints, which need not be pods or name a node", async () => {
+  const text = await explain(apiFor({ ...web({ selector: {} }), ...endpoint({ conditions: { ready: true } }) }));
+  expect(text).toContain("IPv4: ready, without a node name");
+  expect(text).toContain("whether the endpoints listen");
+  expect(text).toContain("check that the endpoints listen on targetPort");
+});
