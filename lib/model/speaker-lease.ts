@@ -12,7 +12,7 @@ import { formatMac, parseMac } from "../address/mac.ts";
 import { BGP_ANNOTATION } from "./bgp/report.ts";
 import { GONE_PEERS_ANNOTATION, type GonePeers } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
-import { currentIpv6PrefixesJson, IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
+import { IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 import { NFTABLES_ANNOTATION } from "./nftables-report.ts";
@@ -337,18 +337,25 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const annotations = fields(meta["annotations"]);
   const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
   const { instance, renewTime } = parseRenewal(raw);
-  const foreignHostsJson = asText(annotations[FOREIGN_HOSTS_ANNOTATION]) ?? "";
-  const isFromCurrentInstance = instance !== "" && fields(parseJson(foreignHostsJson))["instance"] === instance;
-  const ipv6PrefixesJson = currentIpv6PrefixesJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
+  const ipv6PrefixesJson = currentReportJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
   return {
     node: name.slice(NAME_PREFIX.length),
     instance,
     renewTime,
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
-    foreignHostsJson: isFromCurrentInstance ? foreignHostsJson : "",
+    foreignHostsJson: currentReportJson(asText(annotations[FOREIGN_HOSTS_ANNOTATION]), instance),
     ...(ipv6PrefixesJson === "" ? {} : { ipv6PrefixesJson }),
   };
+}
+
+/**
+ * Returns the annotation if the process `instance` wrote it, and otherwise "". Another process's report does not count,
+ * because an older speaker neither updates nor removes it.
+ */
+export function currentReportJson(annotation: string | undefined, instance: string): string {
+  if (annotation === undefined || instance === "") return "";
+  return fields(parseJson(annotation))["instance"] === instance ? annotation : "";
 }
 
 /** Parses the foreign hosts annotation into one entry per address. Invalid entries are skipped. */
