@@ -2,6 +2,7 @@
 import { BerthError } from "../runtime/errors.ts";
 import { MARK_PODS_ANNOTATION, type MarkPodsStatus } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "./decode.ts";
+import { DHCP_REQUESTS_ANNOTATION } from "./dhcp.ts";
 import { REPORT_IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 
 /** The Lease's name, in Berth's namespace. */
@@ -20,6 +21,8 @@ export interface LeaderLease {
   readonly markPods?: Exclude<MarkPodsStatus, "false">;
   /** Present while the speakers are asked to report IPv6 prefixes. */
   readonly asksForIpv6Prefixes?: true;
+  /** The input of `parseDhcpRequests`. Absent if the Lease has no such annotation. */
+  readonly dhcpRequestsJson?: string;
 }
 
 /** Extracts the fields that the election uses. Throws "bad-object" if the object is not a Lease. */
@@ -28,6 +31,7 @@ export function parseLeaderLease(raw: Json): LeaderLease {
   const spec = fields(fields(raw)["spec"]);
   if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
   const markPods = meta.annotations[MARK_PODS_ANNOTATION];
+  const dhcpRequestsJson = meta.annotations[DHCP_REQUESTS_ANNOTATION];
   return {
     resourceVersion: meta.resourceVersion,
     holder: asText(spec["holderIdentity"]) ?? "",
@@ -35,5 +39,6 @@ export function parseLeaderLease(raw: Json): LeaderLease {
     renewTime: asText(spec["renewTime"]) ?? "",
     ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
     ...(meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true" ? { asksForIpv6Prefixes: true } : {}),
+    ...(dhcpRequestsJson === undefined ? {} : { dhcpRequestsJson }),
   };
 }

@@ -12,6 +12,7 @@ import { formatMac, parseMac } from "../address/mac.ts";
 import { BGP_ANNOTATION } from "./bgp/report.ts";
 import { GONE_PEERS_ANNOTATION, type GonePeers } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, texts } from "./decode.ts";
+import { DHCP_REPORTS_ANNOTATION } from "./dhcp.ts";
 import { IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
@@ -148,6 +149,8 @@ export interface SpeakerNodeInfo {
   readonly nftablesReport?: string | undefined;
   /** The serialised report of IPv6 prefixes. Absent unless the controller has asked for it. */
   readonly ipv6PrefixReport?: string | undefined;
+  /** The serialised reports of DHCP leases. Absent until this process has run a DHCP client. */
+  readonly dhcpReports?: string | undefined;
   /**
    * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through
    * `readProxyState`, and never by speakers.
@@ -277,6 +280,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
     ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
     ...(nodeInfo.ipv6PrefixReport === undefined ? {} : { [IPV6_PREFIXES_ANNOTATION]: nodeInfo.ipv6PrefixReport }),
+    ...(nodeInfo.dhcpReports === undefined ? {} : { [DHCP_REPORTS_ANNOTATION]: nodeInfo.dhcpReports }),
     ...(nodeInfo.proxyUnseenBy === undefined ? {} : { [PROXY_UNSEEN_ANNOTATION]: nodeInfo.proxyUnseenBy }),
   };
 }
@@ -328,6 +332,8 @@ export interface RawNodeNetworks extends Renewal {
   readonly foreignHostsJson: string;
   /** The input of `parseIpv6Prefixes`. Absent unless the Lease's current process has reported. */
   readonly ipv6PrefixesJson?: string | undefined;
+  /** The input of `parseDhcpReports`. Absent unless the Lease's current process has reported. */
+  readonly dhcpReportsJson?: string | undefined;
 }
 
 export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
@@ -338,6 +344,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
   const { instance, renewTime } = parseRenewal(raw);
   const ipv6PrefixesJson = currentReportJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
+  const dhcpReportsJson = currentReportJson(asText(annotations[DHCP_REPORTS_ANNOTATION]), instance);
   return {
     node: name.slice(NAME_PREFIX.length),
     instance,
@@ -346,6 +353,7 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
     interfacesJson,
     foreignHostsJson: currentReportJson(asText(annotations[FOREIGN_HOSTS_ANNOTATION]), instance),
     ...(ipv6PrefixesJson === "" ? {} : { ipv6PrefixesJson }),
+    ...(dhcpReportsJson === "" ? {} : { dhcpReportsJson }),
   };
 }
 
