@@ -50,20 +50,26 @@ spec:
               type: object
               description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
               x-kubernetes-validations:
-                - rule: has(self.addresses) || has(self.dynamicIPv6)
-                  message: "set addresses, dynamicIPv6 or both"
+                - rule: has(self.addresses) || has(self.dhcp) || has(self.dynamicIPv6)
+                  message: "set addresses, dhcp or dynamicIPv6. For DHCP with its defaults, write 'dhcp: {}' with the braces"
                   reason: FieldValueRequired
                   fieldPath: .addresses
                 - rule: "!has(self.dynamicIPv6) || !has(self.bgp)"
                   message: "must not be combined with bgp: use a separate pool for BGP"
                   fieldPath: .dynamicIPv6
+                - rule: "!has(self.dhcp) || !has(self.bgp)"
+                  message: "must not be combined with bgp: use a separate pool for BGP"
+                  fieldPath: .dhcp
+                - rule: "!has(self.dhcp) || !has(self.addresses) || self.addresses.all(text, text.contains(':'))"
+                  message: "must not be combined with IPv4 addresses: remove them, or use a separate pool for them"
+                  fieldPath: .dhcp
               properties:
                 addresses:
                   type: array
                   description: >-
                     CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220) to allocate from, lowest address first. IPv4
                     and IPv6 can be mixed. The first address of an IPv6 /64 is skipped, because it is the subnet-router
-                    anycast address. Required unless dynamicIPv6 is set.
+                    anycast address. Required unless dhcp or dynamicIPv6 is set.
                   minItems: 1
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
@@ -110,6 +116,31 @@ spec:
                           : (!isCIDR(self) || cidr(self).ip().isGlobalUnicast())
                         message: "must not contain link-local, multicast, loopback or unspecified addresses"
                         messageExpression: "\"'\" + self + \"' must not contain link-local, multicast, loopback or unspecified addresses\""
+                dhcp:
+                  type: object
+                  # Otherwise, server-side apply turns a change to {} into null, which the API server rejects.
+                  x-kubernetes-map-type: atomic
+                  description: >-
+                    If set, even to {}, the pool leases its IPv4 addresses from the network's DHCP server, each under a
+                    MAC of its own. Cannot be combined with bgp or with IPv4 addresses.
+                  properties:
+                    maxLeases:
+                      type: integer
+                      description: >-
+                        Maximum number of leases, so that Services cannot exhaust the server's range. Lowering it takes
+                        no address away.
+                      format: int32
+                      default: 16
+                      minimum: 1
+                      maximum: 256
+                    clusterName:
+                      type: string
+                      description: >-
+                        Text from which the MACs are derived. Defaults to the UID of the namespace kube-system. Set it
+                        so that the server's reservations survive a rebuilt cluster. Changing it changes every MAC, and
+                        so every address.
+                      minLength: 1
+                      maxLength: 253
                 dynamicIPv6:
                   type: object
                   description: >-
@@ -150,7 +181,7 @@ spec:
                   type: array
                   description: >-
                     Addresses in the pool that are never allocated. Same syntax as addresses. With dynamicIPv6, it can
-                    also list suffixes.
+                    also list suffixes. With dhcp, a lease for such an address is declined.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items:
@@ -550,7 +581,9 @@ spec:
                   format: int64
                 addresses:
                   type: string
-                  description: The pool's addresses as one normalised string, for display by kubectl get.
+                  description: >-
+                    The pool's addresses as one normalised string, for display by kubectl get. With spec.dhcp, it lists
+                    the leased addresses.
                   maxLength: 96000
                 ipv6Prefix:
                   type: string
@@ -561,9 +594,9 @@ spec:
                 totalIPv4:
                   type: integer
                   description: >-
-                    Number of allocatable IPv4 addresses. Does not count excluded addresses, reserved ones such as Node
-                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
-                    1).
+                    Number of allocatable IPv4 addresses, or spec.dhcp.maxLeases. Does not count excluded addresses,
+                    reserved ones such as Node addresses, or those that belong to another pool. All counts are capped at
+                    9007199254740991 (2^53 - 1).
                   format: int64
                 totalIPv6:
                   type: integer

@@ -32,6 +32,10 @@ spec:
         - { name: EPOCH, type: integer, priority: 1, jsonPath: .status.holder.epoch }
         - { name: LAST MOVE, type: string, priority: 1, jsonPath: .status.holder.reason }
         - { name: BGP NODES, type: string, priority: 1, jsonPath: .status.bgp.nodes }
+        - { name: DHCP MAC, type: string, priority: 1, jsonPath: .spec.dhcp.mac }
+        - { name: DHCP SERVER, type: string, priority: 1, jsonPath: .spec.dhcp.server }
+        # A column of type date shows an age, and <invalid> for a time in the future.
+        - { name: LEASE END, type: string, priority: 1, jsonPath: .status.dhcp.leaseEnd }
       schema:
         openAPIV3Schema:
           type: object
@@ -197,6 +201,22 @@ spec:
                     was deleted while assigned to a Service, or another load balancer assigned it. If a host outside the
                     cluster replies for the address, the conflict is reported and the Service keeps the address. Can
                     only be set at creation.
+                dhcp:
+                  type: object
+                  description: Set if the address is leased from a DHCP server.
+                  required: [mac]
+                  properties:
+                    mac:
+                      type: string
+                      description: >-
+                        MAC address under which the address is leased. Use it for a reservation on the server. ARP
+                        replies carry the holder's MAC instead.
+                      pattern: "^[0-9a-f]{2}(:[0-9a-f]{2}){5}$"
+                      maxLength: 17
+                    server:
+                      type: string
+                      description: IP address of the DHCP server.
+                      maxLength: 15
                 l2:
                   type: object
                   description: >-
@@ -423,8 +443,29 @@ spec:
               type: object
               description: >-
                 Observed state of the address. The speakers write the holder and the Announced, Conflict and Unreachable
-                conditions. The controller writes bgp, the InPool condition, and Announced if the address uses only BGP.
+                conditions. The controller writes bgp, dhcp, the InPool and Leased conditions, and Announced if the address
+                uses only BGP.
               properties:
+                dhcp:
+                  type: object
+                  description: State of the DHCP lease. Absent unless spec.dhcp is set.
+                  properties:
+                    leaseEnd:
+                      type: string
+                      description: Time at which the lease ends unless it is renewed, by the clock of the node that renewed it.
+                      maxLength: 64
+                    leaseSeconds:
+                      type: integer
+                      description: Length of the lease.
+                      format: int64
+                    node:
+                      type: string
+                      description: Name of the node that renews the lease. It need not be the holder.
+                      maxLength: 253
+                    interface:
+                      type: string
+                      description: Network interface on which that node renews the lease.
+                      maxLength: 32
                 bgp:
                   type: object
                   description: State of the address in BGP. Absent unless a node announces a route to it.

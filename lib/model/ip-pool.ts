@@ -68,9 +68,18 @@ const DYNAMIC_IPV6_FIELDS = {
 };
 export type DynamicIPv6Spec = field.Values<typeof DYNAMIC_IPV6_FIELDS>;
 
+const DHCP_FIELDS = {
+  maxLeases: field.withDefault(positiveInteger, 16),
+  /** An input of every MAC. If absent, the UID of the namespace kube-system is used. */
+  clusterName: field.text,
+};
+export type DhcpSpec = field.Values<typeof DHCP_FIELDS>;
+
 /** Address ranges stay as text here: the controller validates them and reports each problem in the pool's conditions. */
 const SPEC_FIELDS = {
   addresses: field.plain(texts),
+  /** Absent unless the pool leases its IPv4 addresses from a DHCP server. */
+  dhcp: field.optionalObject(DHCP_FIELDS),
   /** Absent unless the pool follows the prefix that the router advertises. */
   dynamicIPv6: field.optionalObject(DYNAMIC_IPV6_FIELDS),
   excluded: field.plain(texts),
@@ -148,7 +157,7 @@ function parseSpec(raw: JsonObject): IPPoolSpec | undefined {
 }
 
 /**
- * The CRD does not validate status.lastValidSpec, so it may contain anything. A value with neither addresses nor
+ * The CRD does not validate status.lastValidSpec, so it may contain anything. A value without addresses, `dhcp` or
  * `dynamicIPv6` is treated as absent. The field does not reuse the schema of `spec` for two reasons: that would double
  * the cost of the CRD's validation rules, and a spec saved earlier could become invalid when a new version tightens
  * those rules.
@@ -156,7 +165,7 @@ function parseSpec(raw: JsonObject): IPPoolSpec | undefined {
 function parseLastValid(raw: Json | undefined): IPPoolSpec | undefined {
   const spec = asObject(raw);
   const parsed = spec && parseSpec(spec);
-  return parsed?.addresses.length === 0 && parsed.dynamicIPv6 === undefined ? undefined : parsed;
+  return parsed?.addresses.length === 0 && (parsed.dhcp ?? parsed.dynamicIPv6) === undefined ? undefined : parsed;
 }
 
 /** A part of a valid spec that probably does not do what its author meant. */
@@ -174,6 +183,7 @@ const REGEX_SYNTAX = /[\^$[\](){}|+\\]|^(eth|en[opsx]?|bond|wlan|wlp?)?\./;
 export function findSpecWarnings(pool: IPPool): readonly SpecWarning[] {
   const nullBlocks = [
     pool.bgp === undefined ? nullBlockWarning(pool.meta, "bgp", "BGP") : undefined,
+    pool.dhcp === undefined ? nullBlockWarning(pool.meta, "dhcp", "DHCP") : undefined,
     usesLayer2(pool) ? undefined : nullBlockWarning(pool.meta, "l2", "layer 2"),
   ];
   const regexes = pool.l2.interfaces.flatMap((name, index) =>

@@ -1,7 +1,7 @@
 /** The VirtualIP custom resource. The controller writes its spec, and the speakers elect its holder. */
 import { formatMac, parseMac } from "../address/mac.ts";
 import { parseConditions } from "./conditions.ts";
-import { asText, fields, type Json, parseMeta, texts } from "./decode.ts";
+import { asObject, asText, fields, type Json, parseMeta, texts } from "./decode.ts";
 import * as field from "./field.ts";
 import { INHERITED_FIELDS, type InheritedSettings } from "./ip-pool.ts";
 import { API_VERSION, type Condition, type ObjectMeta } from "./meta.ts";
@@ -64,6 +64,27 @@ const optionalQuarantine: field.Field<Quarantine | undefined> = {
   toJson: (quarantine) => field.fieldsJson(QUARANTINE_FIELDS, quarantine),
 };
 
+const DHCP_FIELDS = {
+  /** The synthetic MAC that identifies the lease. */
+  mac: field.textOrEmpty,
+  /** Absent if the VirtualIP was recreated and no speaker has reported on the lease since. */
+  server: field.text,
+};
+export type VipDhcp = field.Values<typeof DHCP_FIELDS>;
+
+export const DHCP_STATUS_FIELDS = {
+  /** By the clock of the node that renewed the lease, in RFC 3339 format. For display only. */
+  leaseEnd: field.text,
+  leaseSeconds: field.integer,
+  /** Where the DHCP client runs. */
+  node: field.text,
+  interface: field.text,
+};
+export type VipDhcpStatus = field.Values<typeof DHCP_STATUS_FIELDS>;
+
+/** Whether the DHCP server's lease covers the address. Only a VirtualIP with `spec.dhcp` has this condition. */
+export const LEASED_CONDITION = "Leased";
+
 /** The fields of the spec that do not come from the pool. */
 export const ALLOCATION_FIELDS = {
   /** In canonical form. The object's name is derived from it. */
@@ -82,7 +103,12 @@ export const ALLOCATION_FIELDS = {
    */
   inUseBefore: field.omitEmpty(field.plain((raw): boolean | undefined => (raw === true ? true : undefined))),
 };
-const SPEC_FIELDS = { ...ALLOCATION_FIELDS, ...INHERITED_FIELDS };
+const SPEC_FIELDS = {
+  ...ALLOCATION_FIELDS,
+  /** Absent unless the address is leased from a DHCP server. */
+  dhcp: field.optionalObject(DHCP_FIELDS),
+  ...INHERITED_FIELDS,
+};
 export type VirtualIPSpec = field.Values<typeof SPEC_FIELDS>;
 /** A spec that the controller writes. It replaces the stored one whole, so it must have every inherited field. */
 export type DesiredVipSpec = VirtualIPSpec & InheritedSettings;
@@ -136,6 +162,8 @@ export interface VirtualIP extends VirtualIPSpec {
   readonly holder: Holder | undefined;
   /** `status.bgp.nodes`: the nodes that announce a route, as text for display. Absent if there are none. */
   readonly bgpNodes?: string | undefined;
+  /** `status.dhcp`. */
+  readonly dhcpStatus?: VipDhcpStatus | undefined;
   readonly conditions: readonly Condition[];
 }
 
@@ -151,7 +179,9 @@ export function parseVirtualIP(raw: Json): VirtualIP | undefined {
   if (meta === undefined || spec === undefined || holder === field.INVALID) return undefined;
   const conditions = parseConditions(status["conditions"]);
   const bgpNodes = asText(fields(status["bgp"])["nodes"]);
-  return { meta, ...spec, holder, conditions, ...(bgpNodes !== undefined && { bgpNodes }) };
+  const dhcpStatus = asObject(status["dhcp"]) && field.parseFields(DHCP_STATUS_FIELDS, status["dhcp"]);
+  const optional = { ...(bgpNodes !== undefined && { bgpNodes }), ...(dhcpStatus && { dhcpStatus }) };
+  return { meta, ...spec, holder, conditions, ...optional };
 }
 
 /** The node that the current holder is requested to hand over to; "" if there is no request for the current epoch. */

@@ -167,7 +167,8 @@ describe("CRDs and model", () => {
 
   test("a VirtualIP inherits every field that its spec shares with the pool's, with the same structure", () => {
     const [poolSpec, vipSpec] = [specFieldsOf(pool), specFieldsOf(vip)];
-    const shared = Object.keys(poolSpec).filter((name) => name in vipSpec);
+    // A pool's `dhcp` has settings, and a VirtualIP's identifies one lease.
+    const shared = Object.keys(poolSpec).filter((name) => name in vipSpec && name !== "dhcp");
     expect(shared.sort()).toEqual(Object.keys(INHERITED_FIELDS).sort());
     for (const name of shared) expect(structureOf(vipSpec[name])).toEqual(structureOf(poolSpec[name]));
   });
@@ -203,7 +204,7 @@ describe("CRDs and model", () => {
     expect(vip.spec.versions[0]?.additionalPrinterColumns.map((column) => column.name)).toEqual(
       "POOL SERVICES ANNOUNCED NODE SINCE REASON ADDRESS INTERFACE MAC EPOCH"
         .split(" ")
-        .concat("LAST MOVE", "BGP NODES"),
+        .concat("LAST MOVE", "BGP NODES", "DHCP MAC", "DHCP SERVER", "LEASE END"),
     );
   });
 

@@ -400,20 +400,26 @@ spec:
               type: object
               description: Defines the pool's addresses, which Services may use them, and which nodes announce them.
               x-kubernetes-validations:
-                - rule: has(self.addresses) || has(self.dynamicIPv6)
-                  message: "set addresses, dynamicIPv6 or both"
+                - rule: has(self.addresses) || has(self.dhcp) || has(self.dynamicIPv6)
+                  message: "set addresses, dhcp or dynamicIPv6. For DHCP with its defaults, write 'dhcp: {}' with the braces"
                   reason: FieldValueRequired
                   fieldPath: .addresses
                 - rule: "!has(self.dynamicIPv6) || !has(self.bgp)"
                   message: "must not be combined with bgp: use a separate pool for BGP"
                   fieldPath: .dynamicIPv6
+                - rule: "!has(self.dhcp) || !has(self.bgp)"
+                  message: "must not be combined with bgp: use a separate pool for BGP"
+                  fieldPath: .dhcp
+                - rule: "!has(self.dhcp) || !has(self.addresses) || self.addresses.all(text, text.contains(':'))"
+                  message: "must not be combined with IPv4 addresses: remove them, or use a separate pool for them"
+                  fieldPath: .dhcp
               properties:
                 addresses:
                   type: array
                   description: >-
                     CIDRs (10.0.0.16/28) or ranges (10.0.0.200-10.0.0.220) to allocate from, lowest address first. IPv4
                     and IPv6 can be mixed. The first address of an IPv6 /64 is skipped, because it is the subnet-router
-                    anycast address. Required unless dynamicIPv6 is set.
+                    anycast address. Required unless dhcp or dynamicIPv6 is set.
                   minItems: 1
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
@@ -460,6 +466,31 @@ spec:
                           : (!isCIDR(self) || cidr(self).ip().isGlobalUnicast())
                         message: "must not contain link-local, multicast, loopback or unspecified addresses"
                         messageExpression: "\"'\" + self + \"' must not contain link-local, multicast, loopback or unspecified addresses\""
+                dhcp:
+                  type: object
+                  # Otherwise, server-side apply turns a change to {} into null, which the API server rejects.
+                  x-kubernetes-map-type: atomic
+                  description: >-
+                    If set, even to {}, the pool leases its IPv4 addresses from the network's DHCP server, each under a
+                    MAC of its own. Cannot be combined with bgp or with IPv4 addresses.
+                  properties:
+                    maxLeases:
+                      type: integer
+                      description: >-
+                        Maximum number of leases, so that Services cannot exhaust the server's range. Lowering it takes
+                        no address away.
+                      format: int32
+                      default: 16
+                      minimum: 1
+                      maximum: 256
+                    clusterName:
+                      type: string
+                      description: >-
+                        Text from which the MACs are derived. Defaults to the UID of the namespace kube-system. Set it
+                        so that the server's reservations survive a rebuilt cluster. Changing it changes every MAC, and
+                        so every address.
+                      minLength: 1
+                      maxLength: 253
                 dynamicIPv6:
                   type: object
                   description: >-
@@ -500,7 +531,7 @@ spec:
                   type: array
                   description: >-
                     Addresses in the pool that are never allocated. Same syntax as addresses. With dynamicIPv6, it can
-                    also list suffixes.
+                    also list suffixes. With dhcp, a lease for such an address is declined.
                   maxItems: 1024
                   x-kubernetes-list-type: atomic
                   items:
@@ -900,7 +931,9 @@ spec:
                   format: int64
                 addresses:
                   type: string
-                  description: The pool's addresses as one normalised string, for display by kubectl get.
+                  description: >-
+                    The pool's addresses as one normalised string, for display by kubectl get. With spec.dhcp, it lists
+                    the leased addresses.
                   maxLength: 96000
                 ipv6Prefix:
                   type: string
@@ -911,9 +944,9 @@ spec:
                 totalIPv4:
                   type: integer
                   description: >-
-                    Number of allocatable IPv4 addresses. Does not count excluded addresses, reserved ones such as Node
-                    addresses, or those that belong to another pool. All counts are capped at 9007199254740991 (2^53 -
-                    1).
+                    Number of allocatable IPv4 addresses, or spec.dhcp.maxLeases. Does not count excluded addresses,
+                    reserved ones such as Node addresses, or those that belong to another pool. All counts are capped at
+                    9007199254740991 (2^53 - 1).
                   format: int64
                 totalIPv6:
                   type: integer
@@ -1012,6 +1045,10 @@ spec:
         - { name: EPOCH, type: integer, priority: 1, jsonPath: .status.holder.epoch }
         - { name: LAST MOVE, type: string, priority: 1, jsonPath: .status.holder.reason }
         - { name: BGP NODES, type: string, priority: 1, jsonPath: .status.bgp.nodes }
+        - { name: DHCP MAC, type: string, priority: 1, jsonPath: .spec.dhcp.mac }
+        - { name: DHCP SERVER, type: string, priority: 1, jsonPath: .spec.dhcp.server }
+        # A column of type date shows an age, and <invalid> for a time in the future.
+        - { name: LEASE END, type: string, priority: 1, jsonPath: .status.dhcp.leaseEnd }
       schema:
         openAPIV3Schema:
           type: object
@@ -1177,6 +1214,22 @@ spec:
                     was deleted while assigned to a Service, or another load balancer assigned it. If a host outside the
                     cluster replies for the address, the conflict is reported and the Service keeps the address. Can
                     only be set at creation.
+                dhcp:
+                  type: object
+                  description: Set if the address is leased from a DHCP server.
+                  required: [mac]
+                  properties:
+                    mac:
+                      type: string
+                      description: >-
+                        MAC address under which the address is leased. Use it for a reservation on the server. ARP
+                        replies carry the holder's MAC instead.
+                      pattern: "^[0-9a-f]{2}(:[0-9a-f]{2}){5}$"
+                      maxLength: 17
+                    server:
+                      type: string
+                      description: IP address of the DHCP server.
+                      maxLength: 15
                 l2:
                   type: object
                   description: >-
@@ -1403,8 +1456,29 @@ spec:
               type: object
               description: >-
                 Observed state of the address. The speakers write the holder and the Announced, Conflict and Unreachable
-                conditions. The controller writes bgp, the InPool condition, and Announced if the address uses only BGP.
+                conditions. The controller writes bgp, dhcp, the InPool and Leased conditions, and Announced if the address
+                uses only BGP.
               properties:
+                dhcp:
+                  type: object
+                  description: State of the DHCP lease. Absent unless spec.dhcp is set.
+                  properties:
+                    leaseEnd:
+                      type: string
+                      description: Time at which the lease ends unless it is renewed, by the clock of the node that renewed it.
+                      maxLength: 64
+                    leaseSeconds:
+                      type: integer
+                      description: Length of the lease.
+                      format: int64
+                    node:
+                      type: string
+                      description: Name of the node that renews the lease. It need not be the holder.
+                      maxLength: 253
+                    interface:
+                      type: string
+                      description: Network interface on which that node renews the lease.
+                      maxLength: 32
                 bgp:
                   type: object
                   description: State of the address in BGP. Absent unless a node announces a route to it.

@@ -7,7 +7,13 @@ import { MARK_PODS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import { asText, fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
 import { byteLength, truncateToBytes } from "../../../lib/model/text.ts";
-import { IPS_ANNOTATIONS, POOL_ANNOTATIONS, RENUMBER_ANNOTATION, SHARING_ANNOTATIONS } from "./requests.ts";
+import {
+  HOSTNAME_ANNOTATION,
+  IPS_ANNOTATIONS,
+  POOL_ANNOTATIONS,
+  RENUMBER_ANNOTATION,
+  SHARING_ANNOTATIONS,
+} from "./requests.ts";
 import { mayBeMeantForBerth } from "./unknown-annotations.ts";
 
 const SUPPORTED_ANNOTATIONS = [
@@ -16,6 +22,7 @@ const SUPPORTED_ANNOTATIONS = [
   ...IPS_ANNOTATIONS,
   RENUMBER_ANNOTATION,
   ...SHARING_ANNOTATIONS,
+  HOSTNAME_ANNOTATION,
 ];
 /** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;

@@ -20,6 +20,9 @@ export const IPS_ANNOTATION = "berth.dev/ips";
 /** Setting this to any new text requests a different address for the Service, once. */
 export const RENUMBER_ANNOTATION = "berth.dev/renumber";
 
+/** The name that a DHCP server gets for the Service's lease. */
+export const HOSTNAME_ANNOTATION = "berth.dev/hostname";
+
 /** Services with the same value may share an address. */
 export const SHARING_ANNOTATION = "berth.dev/sharing-key";
 
