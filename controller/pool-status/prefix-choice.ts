@@ -49,16 +49,22 @@ export type PrefixChoice = { readonly message: string } & (
 );
 
 /**
- * The subnets that identify the network of the prefix: all those of each interface that has an address in it. Nodes keep
- * such an address for a while after the prefix is withdrawn, and so does the Lease of a node that is off.
+ * The subnets that identify the network of the prefix: all those of each interface that has an address in it. Nodes may
+ * drop that address when the prefix is withdrawn, so if none has one, the `previous` result identifies the interfaces.
  */
 export function subnetsBeside(
   prefix: string | undefined,
+  previous: ReadonlySet<string>,
   leases: readonly RawNodeNetworks[],
   globs: readonly string[],
 ): ReadonlySet<string> {
-  const interfaces = leases.flatMap(({ interfacesJson }) => parseInterfaces(interfacesJson));
-  const onNetwork = interfaces.filter((link) => isSelected(link, globs) && link.subnets.includes(prefix ?? ""));
+  if (prefix === undefined) return new Set();
+  const interfaces = leases
+    .flatMap(({ interfacesJson }) => parseInterfaces(interfacesJson))
+    .filter((link) => isSelected(link, globs));
+  const inPrefix = interfaces.filter(({ subnets }) => subnets.includes(prefix));
+  const onNetwork =
+    inPrefix.length > 0 ? inPrefix : interfaces.filter(({ subnets }) => subnets.some((one) => previous.has(one)));
   return new Set(onNetwork.flatMap(({ subnets }) => subnets));
 }
 

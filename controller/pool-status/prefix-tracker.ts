@@ -51,6 +51,8 @@ export class PrefixTracker {
   #latest = { key: "", sinceMs: 0, hasWarned: false };
   #prefix: bigint | undefined;
   #changedMs = Number.NEGATIVE_INFINITY;
+  /** The latest result of `subnetsBeside`. */
+  #network: ReadonlySet<string> = new Set();
 
   constructor(caches: PrefixCaches) {
     this.#caches = caches;
@@ -96,10 +98,10 @@ export class PrefixTracker {
       const node = nodes.get(lease.node);
       return node !== undefined && matchesSelector(l2.nodeSelector, node.labels);
     });
-    const network = subnetsBeside(current, selected, l2.interfaces);
+    this.#network = subnetsBeside(current, this.#network, selected, l2.interfaces);
     for (const lease of selected) {
       const isLive = now - renewals.renewedMs(lease.node) < LEASE_EXPIRY_MS;
-      const report = isLive ? readReport(lease, l2.interfaces, current, network) : undefined;
+      const report = isLive ? readReport(lease, l2.interfaces, current, this.#network) : undefined;
       if (report === undefined) silentSinceMs.set(lease.node, this.#silentSinceMs.get(lease.node) ?? now);
       else reports.push(report);
     }
