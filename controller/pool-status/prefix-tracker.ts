@@ -53,6 +53,8 @@ export class PrefixTracker {
   #changedMs = Number.NEGATIVE_INFINITY;
   /** The latest result of `subnetsBeside`. */
   #network: ReadonlySet<string> = new Set();
+  /** When this tracker first decided. */
+  #startedMs: number | undefined;
 
   constructor(caches: PrefixCaches) {
     this.#caches = caches;
@@ -110,7 +112,12 @@ export class PrefixTracker {
     this.#silentSinceMs = reports.length === 0 ? new Map() : silentSinceMs;
     const awaited = [...silentSinceMs].filter(([, sinceMs]) => now - sinceMs < REPORT_WAIT_MS).map(([node]) => node);
     // To a controller that has just started, a node that has been off for days looks alive, with the prefixes of then.
-    const unconfirmed = reports.map(({ node }) => node).filter((node) => renewals.isFirstSeen(node));
+    // And a new leader's Lease watch may have stalled before the change that the pool's status already shows.
+    this.#startedMs ??= now;
+    const trustedAfterMs = current === undefined ? Number.NEGATIVE_INFINITY : this.#startedMs;
+    const unconfirmed = reports
+      .map(({ node }) => node)
+      .filter((node) => renewals.isFirstSeen(node) || renewals.renewedMs(node) <= trustedAfterMs);
     return { reports, awaited: [...awaited, ...unconfirmed] };
   }
 }

@@ -76,6 +76,19 @@ export class LanCluster extends TestCluster {
     this.api.call({ verb: "patch", path, body, patch: "merge" });
   }
 
+  /**
+   * Elects a controller whose watch of `resource` has delivered nothing since API server event `since`. Returns a
+   * function that lets the watch catch up.
+   */
+  failOverWithStalledWatch(resource: "ippools" | "leases", since: number): () => void {
+    const { events } = this.api;
+    const later = events.splice(since);
+    events.push(...later.filter((event) => event.resource !== resource));
+    this.process.die();
+    this.failOver(0);
+    return () => events.push(...later.filter((event) => event.resource === resource));
+  }
+
   override async settle(restMs = RENEW_INTERVAL_MS): Promise<void> {
     for (let leftMs = restMs; leftMs > 0; leftMs -= RENEW_INTERVAL_MS) {
       for (const node of this.alive) this.patchLease(node, { spec: { renewTime: String(this.now) } });

@@ -144,6 +144,28 @@ describe("Services keep their addresses", () => {
     expect(cluster.prefix()).toBe(B);
   });
 
+  test("when the nodes drop their addresses in the withdrawn prefix, and have another on a second network", async () => {
+    const cluster = await servedCluster();
+    const iot = { prefixes: [C], subnet: "10.0.20.0/24" };
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [] }, iot });
+    await cluster.settle(90_000);
+    expect(cluster.prefix()).toBe(A);
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [B] }, iot });
+    await cluster.settle(1_000);
+    expect(cluster.prefix()).toBe(B);
+  });
+
+  test("when a new leader's Lease watch still shows the previous prefix", async () => {
+    const cluster = await servedCluster();
+    const since = cluster.api.events.length;
+    cluster.advertise([B]);
+    await cluster.settle();
+    cluster.alive.clear();
+    cluster.failOverWithStalledWatch("leases", since);
+    await cluster.settle(30_000);
+    expect(cluster.addresses("web")).toEqual(["10.0.0.1", `${B}1:0`]);
+  });
+
   test("when only a node on another network is left running, until within excludes the prefix", async () => {
     const cluster = await servedCluster();
     cluster.report("n3", { eth0: { prefixes: [C], subnet: "10.0.20.0/24" } });
@@ -207,6 +229,13 @@ describe("a change", () => {
     fail(cluster);
     await cluster.settle(80_000);
     cluster.advertise([B], ["n2", "n3"]);
+    await cluster.settle(1_000);
+    expect(cluster.prefix()).toBe(B);
+  });
+
+  test("follows nodes that have left all subnets of the old network", async () => {
+    const cluster = await servedCluster();
+    for (const node of NODES) cluster.report(node, { eth0: { prefixes: [B], subnet: "10.0.20.0/24" } });
     await cluster.settle(1_000);
     expect(cluster.prefix()).toBe(B);
   });
@@ -278,6 +307,7 @@ test.each([
   await cluster.settle();
   expect(cluster.poolCondition("lan")).toContain(`False ${problem}`);
   cluster.restart();
+  await cluster.settle();
   cluster.advertise([B]);
   await cluster.settle();
   expect(cluster.addresses("web")).toEqual([`${B}1:0`]);
