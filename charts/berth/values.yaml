@@ -4,7 +4,7 @@
 # The IPPools to apply on each install, upgrade and rollback. Each entry has a name and the fields of an IPPool's spec:
 #   pools:
 #     - name: default
-#       addresses: [192.168.1.200-192.168.1.220]
+#       addresses: [192.168.1.200-192.168.1.220]      # or dhcp: {}
 #       dynamicIPv6: { suffixes: ["::1:0-::1:ff"] }   # optional: IPv6 addresses in the router's prefix
 # A pool that you remove from the list is deleted. If the value is unset, the chart changes no pool.
 pools: null

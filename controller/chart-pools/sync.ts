@@ -43,6 +43,7 @@ const RESOURCES: readonly Resource[] = [
  */
 const EMPTY_VALUES = new Map<string, Json>([
   ["bgp", {}],
+  ["dhcp", {}],
   ["l2", { interfaces: [] }],
   ["bfd", {}],
   ["peers", []],

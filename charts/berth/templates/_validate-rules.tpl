@@ -128,11 +128,22 @@ Arguments: path, value, subject (the start of a message, with the path and the v
 {{- /* The checks that involve several fields of a pool. */ -}}
 {{- define "berth.validatePool" }}
 {{- $pool := .value }}
-{{- if not (or $pool.addresses $pool.dynamicIPv6) }}
-{{ .path }}.addresses: is required. Add it, or set dynamicIPv6
+{{- if not (or $pool.addresses $pool.dynamicIPv6 (hasKey $pool "dhcp")) }}
+{{ .path }}.addresses: is required. Add it, set dynamicIPv6, or write "dhcp: {}" with the braces
 {{- end }}
-{{- if and $pool.dynamicIPv6 (hasKey $pool "bgp") }}
-{{ .path }}.dynamicIPv6: cannot be combined with bgp. Use a separate pool for BGP
+{{- range list "dhcp" "dynamicIPv6" }}
+  {{- if and (hasKey $pool .) (hasKey $pool "bgp") }}
+{{ $.path }}.{{ . }}: cannot be combined with bgp. Use a separate pool for BGP
+  {{- end }}
+{{- end }}
+{{- if hasKey $pool "dhcp" }}
+  {{- range $index, $entry := $pool.addresses }}
+    {{- range include "berth.parseRanges" $entry | fromJsonArray }}
+      {{- if eq (len .first) 32 }}
+{{ $.path }}.addresses[{{ $index }}]: {{ toRawJson .text }} is IPv4, which cannot be combined with dhcp. Remove it, or use a separate pool for it
+      {{- end }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- if $pool.avoidBuggyIPs }}
   {{- $size := 0 }}

@@ -28,7 +28,7 @@ controller's checks are repeated in _validate-rules.tpl. Each template prints on
 
 {{- /* Reads the forms that `--set` produces as controller/chart-pools/sync.ts does. Modifies the map in place. */ -}}
 {{- define "berth.normalizeFields" }}
-{{- $emptyValues := dict "bgp" dict "l2" dict "bfd" dict "peers" list }}
+{{- $emptyValues := dict "bgp" dict "dhcp" dict "l2" dict "bfd" dict "peers" list }}
 {{- range $key, $value := . }}
   {{- if and (eq $key "addresses" "suffixes") (kindIs "string" $value) }}
     {{- $_ := set $ $key (list $value) }}

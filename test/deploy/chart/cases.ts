@@ -159,6 +159,9 @@ export const controllerPools: readonly JsonObject[] = [
   ...SUFFIXES.map((text) => withDynamicIPv6({ suffixes: [`,${text},`] })),
   ...WITHIN.map((within) => withDynamicIPv6({ within })),
   withDynamicIPv6({ suffixes: "::1:0-::1:ff" }),
+  ...[{}, [""], { maxLeases: 256, clusterName: "my home" }].map((dhcp) => ({ dhcp })),
+  ...["fd00::/64", "64:ff9b::1.2.3.4", "fd00::1, 10.0.0.1"].map((text) => ({ dhcp: {}, addresses: [text] })),
+  { ...withDynamicIPv6({}), dhcp: {}, excluded: ["10.0.0.1-10.0.0.9"], avoidBuggyIPs: true },
   { ...withDynamicIPv6({}), excluded: ["::1:53"], avoidBuggyIPs: true },
   ...[["10.0.0.0/8"], ["10.0.0.0/8", "11.0.0.0"], ["10.0.0.0/8", "10.0.0.0/9", "fd00::/64"], ["10.0.0.1-11.0.0.1"]].map(
     (addresses) => ({ addresses, excluded: ["10.0.0.0/9"], avoidBuggyIPs: true }),
@@ -245,6 +248,8 @@ export function allSpecs(list: List): readonly JsonObject[] {
     ...common,
     ...controllerPools,
     { addresses: ["10.0.0.1\u008510.0.0.2"] },
+    // Beside the IPv4 address of the smallest pool, every value of dhcp is invalid.
+    ...withOddField({ type: "object", properties: { dhcp: schema.properties?.["dhcp"] ?? schema } }).map(fields),
     ...SUFFIXES.map((text) => withDynamicIPv6({ suffixes: [text] })),
     ...[...withTypos("2001:db8::/64"), "::ffff:0:0/64", "10.0.0.0/8"].map((within) => withDynamicIPv6({ within })),
     ...[...new Set(RANGES)].map((text) => ({ ...SMALLEST.pools, excluded: [text] })),

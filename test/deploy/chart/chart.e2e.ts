@@ -313,6 +313,7 @@ describe("the chart", () => {
         { ...pool, name: "a", bgp: block },
         { ...pool, name: "b", bgp: {}, l2: block },
         { ...pool, name: "c", l2: null },
+        { addresses: ["fd00::1"], name: "e", dhcp: block },
       ];
       const values = [
         `pools=${JSON.stringify(pools)}`,
@@ -326,6 +327,7 @@ describe("the chart", () => {
     expect(await warningsFor(null)).toEqual([
       "Warning: in IPPool a, bgp has no value, so BGP is off",
       "Warning: in IPPool b, l2 has no value, so layer 2 is off",
+      "Warning: in IPPool e, dhcp has no value, so DHCP is off",
       "Warning: in BGPPeer d, bfd has no value, so BFD is off",
     ]);
   });

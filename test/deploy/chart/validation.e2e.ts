@@ -16,7 +16,12 @@ const PEER = { name: "a", asn: 64_500 };
 type MessageCase = readonly [change: JsonObject, message: string];
 
 const POOL_MESSAGES: readonly MessageCase[] = [
-  [{ addresses: null }, ".addresses: is required. Add it, or set dynamicIPv6"],
+  [{ addresses: null }, '.addresses: is required. Add it, set dynamicIPv6, or write "dhcp: {}" with the braces'],
+  [{ addresses: null, dhcp: null }, '.addresses: is required. Add it, set dynamicIPv6, or write "dhcp: {}"'],
+  [{ addresses: null, dhcp: true }, ".dhcp: true is not a map. Use { key: value } with these keys: clusterName, max"],
+  [{ addresses: null, dhcp: { maxLeases: 0 } }, ".dhcp.maxLeases: 0 is out of range. Use a number from 1 to 256"],
+  [{ addresses: null, dhcp: {}, bgp: {} }, ".dhcp: cannot be combined with bgp. Use a separate pool"],
+  [{ addresses: ["fd00::1, 10.0.0.1"], dhcp: {} }, '.addresses[0]: "10.0.0.1" is IPv4, which cannot be combined with'],
   [{ addresses: [] }, ".addresses: [] has too few entries. List at least 1"],
   [{ addresses: "10.0.0.9-1" }, '.addresses[0]: "10.0.0.9-1" ends before it begins. Swap the two addresses'],
   [{ addresses: ["10.0.0.1, lan"] }, '.addresses[0]: "lan" is not a range or a CIDR. Use a form such as 10.0.0.200-'],
@@ -104,12 +109,20 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
     expect(stderr).not.toContain("Hunter2");
   }, 60_000);
 
-  test("accepts a pool with only dynamicIPv6 from --set", async () => {
-    const set = "--set=pools[0].name=a,pools[0].dynamicIPv6.suffixes=::1:0-::1:ff";
-    const { stdout, stderr } = await helm("template", "berth", chartPath, set);
-    expect(stderr).toBe("");
-    expect(stdout).toContain('[{"dynamicIPv6":{"suffixes":"::1:0-::1:ff"},"name":"a"}]');
-  }, 60_000);
+  test.each([
+    ["--set=pools[0].name=a,pools[0].dynamicIPv6.suffixes=::1:0-::1:ff", '"dynamicIPv6":{"suffixes":"::1:0-::1:ff"}'],
+    ["--set=pools[0].name=a,pools[0].dhcp={}", '"dhcp":[""]'],
+    ["--set=pools[0].name=a,pools[0].dhcp.maxLeases=4", '"dhcp":{"maxLeases":4}'],
+    ['--set-json=pools=[{"name":"a","dhcp":{}}]', '"dhcp":{}'],
+  ])(
+    "accepts a pool without addresses from %s",
+    async (flag, field) => {
+      const { stdout, stderr } = await helm("template", "berth", chartPath, flag);
+      expect(stderr).toBe("");
+      expect(stdout).toContain(`[{${field},"name":"a"}]`);
+    },
+    60_000,
+  );
 
   test("accepts the forms that --set produces, and passes them to the Job unchanged", async () => {
     const pools = ["name=a", "addresses=10.0.0.1", "l2={}", "bgp.peers={}", "priority=1", "quota=null"];
