@@ -311,10 +311,11 @@ export function isVipBeingCreatedByOther(context: PlanContext, service: Service)
  */
 export function fulfilledRenumber(
   service: Service,
-  ip: Ip,
-  entry: VirtualIPService | undefined,
+  address: CurrentAddress,
   request: AddressRequest | undefined,
 ): string {
+  const { ip } = address;
+  const entry = address.type === "create" ? undefined : findServiceEntry(address.vip, service);
   const renumber = request?.renumber ?? "";
   // A prefix such as "only-IPv6:" limits the value to one IP family, so an address of the other family fulfils it
   // already. The value is stored for that address too, so that after a downgrade a controller that does not know the
@@ -348,9 +349,7 @@ export function satisfiesRequest(
   const ip = request.ips.get(family);
   if (ip !== undefined) return sameIp(ip, current.ip);
   if (findSuccessor(context.allocations.allocator, current.ip, poolNameOf(current)) !== undefined) return false;
-  const entry = current.type === "create" ? undefined : findServiceEntry(current.vip, service);
-  if (request.renumber !== "" && fulfilledRenumber(service, current.ip, entry, request) !== request.renumber)
-    return false;
+  if (request.renumber !== "" && fulfilledRenumber(service, current, request) !== request.renumber) return false;
   if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return false;
   if (request.pools === undefined || current.type === "await") return true;
   const named = request.pools.includes(poolNameOf(current));

@@ -18,7 +18,6 @@ import { describeSharingConflict, findJoinable, poolRefusal, shareRefusal } from
 import {
   type FamilyDecision,
   findCurrentAddress,
-  findServiceEntry,
   fulfilledRenumber,
   isDeleting,
   satisfiesRequest,
@@ -182,9 +181,8 @@ function withRenumberPending(service: Service, decision: FamilyDecision, request
   const { problem, family } = decision;
   const isRenumberRequested = request.renumber !== "" && !request.ips.has(family);
   if (problem === undefined || decision.type === "none" || !isRenumberRequested) return decision;
-  const entry = decision.type === "create" ? undefined : findServiceEntry(decision.vip, service);
   // The current address already satisfies this value of the annotation, so nothing is pending.
-  if (fulfilledRenumber(service, decision.ip, entry, request) === request.renumber) return decision;
+  if (fulfilledRenumber(service, decision, request) === request.renumber) return decision;
   return { ...decision, problem: { ...problem, message: formatRenumberPending(request.renumber, problem.message) } };
 }
 

@@ -31,7 +31,6 @@ import { canShareWith } from "../rules/sharing.ts";
 import {
   detectSharingConflict,
   type FamilyDecision,
-  findServiceEntry,
   fulfilledRenumber,
   isDeleting,
   isVipBeingCreatedByOther,
@@ -318,7 +317,7 @@ function conditionOf(
     const vip = decision.type === "create" ? undefined : decision.vip;
     const pool =
       decision.type === "create" ? decision.pool.name : resolvePool(decision.vip, service, context.allocations).name;
-    const renumber = fulfilledRenumber(service, decision.ip, vip && findServiceEntry(vip, service), request);
+    const renumber = fulfilledRenumber(service, decision, request);
     const hasSharingConflict = detectSharingConflict(context, service, decision.ip, vip, sharingKeyOf(service) ?? "");
     return [{ ip: decision.ip, pool, renumber, hasSharingConflict }];
   });

@@ -12,7 +12,7 @@ import type { PlanContext } from "../context.ts";
 import { createQuarantine } from "../rules/quarantine.ts";
 import { type AddressRequest, annotationName, IPS_ANNOTATIONS, sharingKeyOf } from "../rules/requests.ts";
 import { findJoinable } from "../rules/sharing.ts";
-import { type FamilyDecision, findServiceEntry, fulfilledRenumber, isLost } from "./current-address.ts";
+import { type FamilyDecision, fulfilledRenumber, isLost } from "./current-address.ts";
 import type { Effect, Notice } from "./effects.ts";
 import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
 
@@ -27,7 +27,7 @@ export function planVipWrite(
   switch (decision.type) {
     case "create": {
       const { ip, pool, inUseBefore, predecessor } = decision;
-      const entry = buildServiceEntry(service, fulfilledRenumber(service, ip, undefined, request));
+      const entry = buildServiceEntry(service, fulfilledRenumber(service, decision, request));
       const moved = predecessor && buildVipSpec(predecessor, service, entry, sharingKey, context);
       const spec = {
         address: formatIp(ip),
@@ -41,8 +41,8 @@ export function planVipWrite(
     }
     case "keep":
     case "join": {
-      const { vip, ip } = decision;
-      const entry = buildServiceEntry(service, fulfilledRenumber(service, ip, findServiceEntry(vip, service), request));
+      const { vip } = decision;
+      const entry = buildServiceEntry(service, fulfilledRenumber(service, decision, request));
       const spec = buildVipSpec(vip, service, entry, sharingKey, context);
       if (isSpecUpToDate(vip, spec)) return [];
       const { name, uid, resourceVersion } = vip.meta;
