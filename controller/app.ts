@@ -91,7 +91,12 @@ export class App {
     const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
     const shared = { ...options, ...this.#watches, warn };
     const holdsLease = () => this.#leader.isLeading();
-    this.#controller = new Controller({ ...shared, holdsLease, addToQueue: (key) => this.#loop.add(key) });
+    this.#controller = new Controller({
+      ...shared,
+      holdsLease,
+      addToQueue: (key) => this.#loop.add(key),
+      publishAnnotations: () => this.#leader.renewSoon(),
+    });
     const isActive = () => this.#working && holdsLease();
     this.#layer2 = new Layer2Reconciler({ ...shared, isActive, pools: () => this.#controller.pools });
     this.#markPods = new MarkPodsSetting({ ...shared, tryConnect });

@@ -15,6 +15,7 @@ import type { Logger } from "../lib/runtime/log.ts";
 import { BgpReconciler } from "./bgp/reconciler.ts";
 import { ClusterState } from "./cluster/cluster-state.ts";
 import { type QueueKey, queueKeys } from "./cluster/queue-key.ts";
+import { DhcpReconciler } from "./dhcp/reconciler.ts";
 import { ReminderSender } from "./events/reminder-sender.ts";
 import type { Warning } from "./events/warning.ts";
 import { formatNextAddresses } from "./ipam/allocation/next-addresses.ts";
@@ -41,6 +42,8 @@ interface ControllerDeps extends Caches {
   holdsLease(): boolean;
   /** Adds to the work queue, which later calls `reconcile` with the same text. */
   addToQueue(text: string): void;
+  /** Renews the leader's Lease early, because `leaseAnnotations` has a change that the speakers wait for. */
+  publishAnnotations?(): void;
   warn(warning: Warning): void;
 }
 
@@ -52,6 +55,7 @@ export class Controller {
   readonly #vips: VipReconciler;
   readonly #poolStatus: PoolStatusReconciler;
   readonly #bgp: BgpReconciler;
+  readonly #dhcp: DhcpReconciler;
   /** True between `begin` and `end`: this process is the leader and has loaded the cluster's state. */
   #active = false;
 
@@ -69,6 +73,7 @@ export class Controller {
     this.#vips = new VipReconciler(this.#cluster, reconcilerDeps);
     this.#poolStatus = new PoolStatusReconciler(reconcilerDeps);
     this.#bgp = new BgpReconciler(reconcilerDeps);
+    this.#dhcp = new DhcpReconciler(this.#cluster, reconcilerDeps);
   }
 
   get pools(): Pools {
@@ -87,6 +92,8 @@ export class Controller {
     // The BGP reports come first, because `load` can already release addresses.
     this.#bgp.load();
     this.#cluster.load();
+    this.#services.loadLeaseNeeds(this.#deps.services.list());
+    this.#dhcp.begin();
   }
 
   /**
@@ -100,6 +107,7 @@ export class Controller {
     this.#services.clear();
     this.#poolStatus.clear();
     this.#bgp.clear();
+    this.#dhcp.clear();
   }
 
   onWatchEvent({ resource, key, isRenewal = false }: WatchEvent): void {
@@ -111,6 +119,7 @@ export class Controller {
       case "virtualips":
         this.#bgp.onVip(key);
         this.#cluster.onVip(key);
+        this.#dhcp.onVip(key);
         return;
       case "ippools":
         this.#onPool(key);
@@ -124,6 +133,7 @@ export class Controller {
       case "leases":
         this.#cluster.onLease(key);
         this.#bgp.onLease(key, isRenewal);
+        this.#dhcp.onLease(key);
         return;
       case "servicecidrs":
         this.#cluster.onServiceCidr();
@@ -156,7 +166,7 @@ export class Controller {
     // An empty list disables probing. It replaces an earlier leader's list, and speakers of every version understand it.
     const toProbe = probeFreeAddresses ? formatNextAddresses(this.#cluster.planContext().allocations) : "[]";
     const reportPrefixes = this.#dynamicPools().length > 0 ? { [REPORT_IPV6_PREFIXES_ANNOTATION]: "true" } : {};
-    return { [NEXT_ADDRESSES_ANNOTATION]: toProbe, ...reportPrefixes };
+    return { [NEXT_ADDRESSES_ANNOTATION]: toProbe, ...reportPrefixes, ...this.#dhcp.annotations() };
   }
 
   /** Housekeeping; call it every ten seconds. */
@@ -169,6 +179,7 @@ export class Controller {
     if (this.#services.poolSettling.expire(now)) this.#enqueue({ type: "retry-all-pending" });
     // The choice of a prefix also depends on Lease expiry and Node labels, which enqueue no pool.
     for (const name of this.#dynamicPools()) this.#enqueue({ type: "pool", name });
+    this.#dhcp.sweep();
     this.#reminders.sweep(now);
   }
 
@@ -187,6 +198,10 @@ export class Controller {
         return this.#vips.reconcile(key.name);
       case "pool":
         return this.#poolStatus.reconcile(key.name, this.#cluster.planContext());
+      case "dhcp-list":
+        return this.#dhcp.reconcileList();
+      case "dhcp-vip":
+        return this.#dhcp.reconcileVip(key.name);
       case "bgp-peer":
         return this.#bgp.reconcilePeer(key.name);
       case "bgp-vip":

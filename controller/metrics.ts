@@ -46,6 +46,11 @@ export const prefixAdvertised = gauge(
   ["pool"],
 );
 export const prefixChanges = counter("berth_ipv6_prefix_changes_total", "Changes of an IPPool's IPv6 prefix");
+export const dhcpLeases = gauge(
+  "berth_pool_dhcp_leases",
+  "DHCP leases of an IPPool, by state: leased, unrenewed (the server does not reply to renewals), unleased (the Leased condition is False or Unknown) or pending",
+  ["pool", "state"],
+);
 export const reconcileSeconds = histogram(
   "berth_service_pass_seconds",
   "Duration of a Service reconcile, including writes",

@@ -4,6 +4,7 @@
  */
 
 import { parseIp } from "../../lib/address/ip.ts";
+import { CLUSTER_NAMESPACE } from "../../lib/model/namespace.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { type RawNodeNetworks, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
@@ -70,7 +71,8 @@ export class ClusterState {
     const { allocations, pools } = this;
     const { namespaces } = this.#deps;
     const serviceOf = (key: string) => this.services.get(key);
-    return { allocations, pools, namespaceLabels: (name) => namespaces.get(name)?.labels, serviceOf };
+    const clusterUid = namespaces.get(CLUSTER_NAMESPACE)?.uid;
+    return { allocations, pools, namespaceLabels: (name) => namespaces.get(name)?.labels, clusterUid, serviceOf };
   }
 
   /** Loads the state from the caches, which must have synced, and enqueues every object. */
@@ -309,7 +311,7 @@ function isPoolDeleting(entry: PoolEntry | undefined): boolean {
 /**
  * Services that have addresses come first, so that those are confirmed before new ones are assigned. Then oldest first.
  */
-function byStartupOrder(left: Service, right: Service): number {
+export function byStartupOrder(left: Service, right: Service): number {
   const unassignedLast = Number(left.ingress.length === 0) - Number(right.ingress.length === 0);
   if (unassignedLast !== 0) return unassignedLast;
   const sortKeyOf = (service: Service) => `${service.meta.creationTimestamp} ${serviceKey(service.meta)}`;

@@ -1,12 +1,14 @@
 /** The keys of the controller's work queue. */
 
 export type QueueKey =
-  /** One object. A Service's name is `namespace/name`. "bgp-vip" stands for the BGP part of a VirtualIP's status. */
-  | { readonly type: "service" | "vip" | "pool" | "bgp-peer" | "bgp-vip"; readonly name: string }
+  /** One object. A Service's name is `namespace/name`. "bgp-vip" and "dhcp-vip" are parts of a VirtualIP's status. */
+  | { readonly type: "service" | "vip" | "pool" | "bgp-peer" | "bgp-vip" | "dhcp-vip"; readonly name: string }
   /** An address or quota may have become available, so retry the pending Services a few at a time. */
   | { readonly type: "retry-next-pending" }
   /** The pools or a namespace's labels changed, which can affect every pending Service. */
   | { readonly type: "retry-all-pending" }
+  /** The list of DHCP leases may have changed. */
+  | { readonly type: "dhcp-list" }
   /** Find the objects that changed BGP reports affect. */
   | { readonly type: "bgp-scan" }
   /** Void the BGP reports in expired Leases. */

@@ -26,6 +26,11 @@ const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
  */
 const TRANSIENT_GRACE_MS = 300_000;
 const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint", "NoPeer", "NoSession", "NoRoute"]);
+/**
+ * How long the first event of a plan's notice waits. NotShared was already emitted when the Service got an address of
+ * its own. A DHCP client reports within about 10 s, even if no server replies.
+ */
+const NOTICE_DELAYS_MS: Readonly<Record<string, number>> = { NotShared: REMINDER_INTERVAL_MS, WaitingForLease: 20_000 };
 
 /**
  * The reminders for a Service that Berth manages. If the Service is still pending, one reminder says why. The others
@@ -33,17 +38,15 @@ const TRANSIENT_REASONS: ReadonlySet<string> = new Set(["NoService", "NoEndpoint
  */
 export function serviceReminders(service: Service, plan: Plan, nowMs: number): readonly Reminder[] {
   const unknownAnnotations = describeUnknownAnnotations(service);
-  // NotShared means that the Service asked to share an address but got its own. That event was already emitted when the
-  // address was assigned, so the reminder is not due yet.
   const notices = (plan.notices ?? []).map((notice) => ({
     ...notice,
-    dueMs: notice.reason === "NotShared" ? nowMs + REMINDER_INTERVAL_MS : nowMs,
+    dueMs: nowMs + (NOTICE_DELAYS_MS[notice.reason] ?? 0),
   }));
   const otherReminders =
     unknownAnnotations === undefined
       ? notices
       : [...notices, { reason: "UnknownAnnotation", message: unknownAnnotations, dueMs: nowMs }];
-  if (!plan.isPending) return otherReminders;
+  if (!plan.isPending || notices.some(({ reason }) => reason === "WaitingForLease")) return otherReminders;
   const written = plan.effects.find((effect) => effect.type === "write-service")?.condition;
   const existing = findCondition(withoutPriorNote(service.conditions), ASSIGNED_CONDITION);
   const reason = written?.reason ?? existing?.reason ?? "Assigned";

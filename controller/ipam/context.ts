@@ -2,7 +2,7 @@
 
 import type { Cache } from "../../lib/kube/informer.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
-import type { Namespace } from "../../lib/model/namespace.ts";
+import { CLUSTER_NAMESPACE, type Namespace } from "../../lib/model/namespace.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
@@ -48,6 +48,7 @@ export function buildPlanContext(caches: Caches): PlanContext {
     allocations,
     pools,
     namespaceLabels: (name) => caches.namespaces.get(name)?.labels,
+    clusterUid: caches.namespaces.get(CLUSTER_NAMESPACE)?.uid,
     serviceOf: (key) => caches.services.get(key),
   };
 }
@@ -77,4 +78,7 @@ export function rebuildAllocator(allocations: Allocations, pools: Pools, source:
   allocations.poolsWithUnansweredProbe = source.poolsWithUnansweredProbe();
   const { reserved, unknownSubnets, ranges } = source.read((ip) => isProxyRuledOut(allocations, pools, ip));
   setPools(allocations, activePools(pools, reserved, unknownSubnets, ranges));
+  const usesDhcp = allocations.allocator.dhcpPools.length > 0;
+  allocations.dhcp.reserved = usesDhcp ? reserved : [];
+  allocations.dhcp.serviceCidrs = ranges.services;
 }

@@ -81,6 +81,11 @@ export class Leader {
     this.#loop.post({ type: "start" });
   }
 
+  /** Publishes changed annotations without waiting for the next regular renewal. */
+  renewSoon(): void {
+    this.#loop.post({ type: "renew-soon" });
+  }
+
   /** Whether this process may act now. Check it before every write. */
   isLeading(): boolean {
     return isLeading(this.#loop.state, this.#options.clock.monotonicMs());

@@ -41,6 +41,8 @@ const REQUEST_TIMEOUT_MS = 2_000;
 /** A request counts as failed after this long, even if the API client has reported neither a response nor a timeout. */
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
+/** The pause before an early renewal. Every speaker receives each one. */
+const EARLY_RENEWAL_GAP_MS = 200;
 const JITTER = 0.2;
 
 export type LeaderCall =
@@ -80,6 +82,8 @@ export interface LeaderState {
   /** The sequence number of the last request, used to match responses to requests. */
   readonly request: number;
   readonly inFlight: { readonly request: number; readonly call: LeaderCall; readonly sentMs: number } | undefined;
+  /** The annotations have changed since the last renewal was sent. */
+  readonly wantsEarlyRenewal: boolean;
   /** When to send the next request. */
   readonly dueMs: number;
   /** "requested" after the `stop` input, and "ended" once the shutdown is complete. */
@@ -96,6 +100,7 @@ export type LeaderInput =
    * once.
    */
   | { readonly type: "stop" }
+  | { readonly type: "renew-soon" }
   | { readonly type: "tick" };
 
 type LeaderLoss =
@@ -139,6 +144,7 @@ export function initialLeaderState(identity: string, seed: number, timing: Leade
     mustRead: false,
     request: 0,
     inFlight: undefined,
+    wantsEarlyRenewal: false,
     dueMs: 0,
     stopping: "no",
     random: seed,
@@ -175,6 +181,12 @@ function handle(state: LeaderState, input: LeaderInput, now: number): LeaderStep
     case "stop": {
       const stopped = loseLeadership(state, "stopped");
       return sendIfDue({ ...stopped.state, stopping: "requested", dueMs: now }, stopped.effects, now);
+    }
+    case "renew-soon": {
+      // After a refusal, the API server's Retry-After applies.
+      const canHurry = state.leadsUntilMs !== undefined && !state.mustRead;
+      const dueMs = canHurry ? Math.min(state.dueMs, state.changedMs + EARLY_RENEWAL_GAP_MS) : state.dueMs;
+      return sendIfDue({ ...state, wantsEarlyRenewal: true, dueMs }, [], now);
     }
     case "tick": {
       const isLost = state.inFlight !== undefined && now >= state.inFlight.sentMs + REQUEST_LOST_MS;
@@ -273,6 +285,8 @@ function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   const draw = drawRandom(state.random);
   const intervalMs = addJitter(state.timing.renewMs, JITTER, draw.value);
   const next: LeaderState = { ...state, random: draw.next, dueMs: now + intervalMs };
+  if (state.leadsUntilMs !== undefined && state.wantsEarlyRenewal)
+    return { ...next, dueMs: now + EARLY_RENEWAL_GAP_MS };
   if (state.leadsUntilMs !== undefined || state.lease === undefined) return next;
   const takeAt = canTakeImmediately(state, state.lease) ? now : state.changedMs + state.timing.durationMs;
   return { ...next, dueMs: Math.min(next.dueMs, Math.max(now, takeAt)) };
@@ -317,7 +331,8 @@ function sendIfDue(state: LeaderState, effects: readonly LeaderEffect[], now: nu
   if (state.stopping === "requested" && state.lease?.holder !== state.identity) return finish(state, effects);
   const call = nextCall(state, now);
   const request = state.request + 1;
-  const next: LeaderState = { ...state, request, inFlight: { request, call, sentMs: now } };
+  const wantsEarlyRenewal = state.wantsEarlyRenewal && call.type !== "renew";
+  const next: LeaderState = { ...state, request, wantsEarlyRenewal, inFlight: { request, call, sentMs: now } };
   const requestEffect: LeaderEffect = { type: "request", request, call, timeoutMs: REQUEST_TIMEOUT_MS };
   return { state: next, effects: [...effects, requestEffect], wakeAt: capAtDeadline(next, now + REQUEST_LOST_MS) };
 }

@@ -1,6 +1,6 @@
 /** Plans the status of an IPPool: its address counts, IPv6 prefix and conditions. */
 
-import { type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
+import { compareIps, type Family, formatIp, virtualIpName } from "../../lib/address/ip.ts";
 import { type AnnouncementMode, announcementMode, MODE_NAMES } from "../../lib/model/bgp/rules.ts";
 import {
   conditionJson,
@@ -15,6 +15,7 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { byteLength, joinWithLimit, truncateToBytes } from "../../lib/model/text.ts";
 import { type Allocations, vipsOfPool, vipsOutsidePool } from "../ipam/allocation/allocations.ts";
 import { findPoolSpace } from "../ipam/allocation/allocator.ts";
+import { leasesOfPool } from "../ipam/allocation/dhcp-leases.ts";
 import { formatServices, ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
 import { PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
 import { size } from "../ipam/pools/interval-set.ts";
@@ -158,12 +159,18 @@ function readyCondition(entry: PoolEntry, allocations: Allocations): DesiredCond
   const messages = inOrder.map((problem) => problem.message);
   const text = joinWithLimit(messages, MAX_ITEMS_PER_MESSAGE, "; ");
   if (serious === undefined) {
-    const message = text === "" ? "All addresses in the spec are allocatable" : text;
+    const isDhcp = entry.pool.dhcp !== undefined;
+    const message =
+      text || (isDhcp ? "IPv4 addresses are leased by DHCP" : "All addresses in the spec are allocatable");
     return { type, status: "True", reason: "Valid", message };
   }
   const usesFallback = isInvalid(entry) && entry.effectiveConfig !== undefined;
+  const lastValid = [entry.effectiveConfig?.dhcp && "DHCP", ...(entry.effectiveConfig?.text.split(",") ?? [])];
   const message = usesFallback
-    ? `${text}. Until this is fixed, the last valid addresses remain in effect: ${joinWithLimit(entry.effectiveConfig.text.split(","), MAX_ITEMS_PER_MESSAGE)}`
+    ? `${text}. Until this is fixed, the last valid addresses remain in effect: ${joinWithLimit(
+        lastValid.flatMap((item) => item || []),
+        MAX_ITEMS_PER_MESSAGE,
+      )}`
     : text;
   return { type, status: "False", reason: serious.reason, message };
 }
@@ -186,7 +193,7 @@ function clusterProblems(active: ActivePool | undefined, allocations: Allocation
   if (active.deleting) problems.unshift({ reason: "Deleting", message: DELETING_MESSAGE });
   const hasNoAllocatable = size(active.allocatable[4]) + size(active.allocatable[6]) === 0n;
   const total = size(active.owned[4]) + size(active.owned[6]);
-  if (hasNoAllocatable && total > 0n && active.serviceCidrs.length === 0) {
+  if (hasNoAllocatable && total > 0n && active.dhcp === undefined && active.serviceCidrs.length === 0) {
     const hasNodeAddress = active.reserved.some(({ isNodeAddress }) => isNodeAddress === true);
     const hint = hasNodeAddress ? NODE_PORT_HINT : "";
     const message = `The pool has no allocatable addresses. Add addresses that no node or router uses${hint}`;
@@ -239,7 +246,7 @@ function computePoolStatus(entry: PoolEntry, allocations: Allocations): IPPoolSt
   const total = (family: Family) => toCount(size(space?.pool.allocatable[family]));
   const free = (family: Family) => (space?.pool.deleting === true ? 0 : toCount(size(space?.free[family])));
   const count = allocations.poolUsage.get(entry.pool.meta.name)?.count ?? { 4: 0, 6: 0 };
-  return {
+  const status = {
     observedGeneration: entry.pool.meta.generation,
     addresses: truncateToBytes(entry.compiled.addresses, ADDRESSES_MAX_BYTES),
     totalIPv4: total(4),
@@ -248,6 +255,18 @@ function computePoolStatus(entry: PoolEntry, allocations: Allocations): IPPoolSt
     assignedIPv6: count[6],
     availableIPv4: free(4),
     availableIPv6: free(6),
+  };
+  if (space?.pool.dhcp === undefined) return status;
+  const { name, deleting, dhcp } = space.pool;
+  const leases = leasesOfPool(allocations, name);
+  const leased = leases.flatMap(({ vip }) => (vip && ipOfVipName(vip.meta.name)) ?? []).sort(compareIps);
+  // Users copy these into `spec.addresses` to convert the pool to a static one.
+  const addresses = [...leased.map(formatIp), entry.compiled.addresses].filter((text) => text !== "").join(",");
+  return {
+    ...status,
+    addresses: truncateToBytes(addresses, ADDRESSES_MAX_BYTES),
+    totalIPv4: dhcp.maxLeases,
+    availableIPv4: deleting ? 0 : Math.max(0, dhcp.maxLeases - leases.length),
   };
 }
 

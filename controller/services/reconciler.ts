@@ -12,7 +12,7 @@ import { WriteThrottle } from "../../lib/rate/write-throttle.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import type { ClusterState, Observation } from "../cluster/cluster-state.ts";
+import { byStartupOrder, type ClusterState, type Observation } from "../cluster/cluster-state.ts";
 import type { QueueKey } from "../cluster/queue-key.ts";
 import type { ReminderSender } from "../events/reminder-sender.ts";
 import { serviceWarning, type Warning } from "../events/warning.ts";
@@ -22,6 +22,7 @@ import {
   endCreation,
   isClaimedByOtherService,
 } from "../ipam/allocation/allocations.ts";
+import { setLeaseNeeds } from "../ipam/allocation/dhcp-leases.ts";
 import { type Plan, plannedCreations, vipWrites } from "../ipam/assignment/effects.ts";
 import { isStatusRepair, planService } from "../ipam/assignment/plan.ts";
 import { PoolSettling } from "../ipam/pools/pool-settling.ts";
@@ -79,6 +80,22 @@ export class ServiceReconciler {
     metrics.pendingServices.set({}, 0);
   }
 
+  /**
+   * Finds out which DHCP leases the Services need, before any list is published. A list that lacked the leases of
+   * Services that are still queued would make the speaker release them.
+   */
+  loadLeaseNeeds(services: readonly Service[]): void {
+    const context = this.#cluster.planContext();
+    if (context.allocations.allocator.dhcpPools.length === 0) return;
+    const { classLess, clock } = this.#deps;
+    for (const service of [...services].sort(byStartupOrder)) {
+      const key = serviceKey(service.meta);
+      if (context.allocations.dhcp.needs.has(key)) continue;
+      const { leaseNeeds } = planService({ key, service, context, classLess, wallMs: clock.wallMs() });
+      setLeaseNeeds(context.allocations.dhcp, key, leaseNeeds);
+    }
+  }
+
   sweep(now: number): void {
     this.#repairs.forgetUpTo(now - REPAIR_MEMORY_MS);
   }
@@ -111,6 +128,9 @@ export class ServiceReconciler {
     const mayGetPool = (ip: Ip) => this.poolSettling.mayGetPool(ip, nodes.list());
     const plan = planService({ key, service, context, classLess, wallMs: clock.wallMs(), mayGetPool });
     this.#reportPlan(key, plan);
+    const usesDhcp = plan.leaseNeeds !== undefined || allocations.dhcp.needs.has(key);
+    setLeaseNeeds(allocations.dhcp, key, plan.leaseNeeds);
+    if (usesDhcp) enqueue({ type: "dhcp-list" });
     this.#reminders.updateService(key, service, plan, startedMs);
     this.#updatePending(key, service, plan, allocations);
     if (plan.effects.length === 0) return DONE;

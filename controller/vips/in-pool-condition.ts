@@ -7,7 +7,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../ipam/allocation/allocations.ts";
 import { findPoolSpace } from "../ipam/allocation/allocator.ts";
 import { ipOfVipName } from "../ipam/allocation/vips.ts";
-import { hasAddress } from "../ipam/pools/pools.ts";
+import { hasVip } from "../ipam/pools/pools.ts";
 
 const IN_POOL_CONDITION = "InPool";
 
@@ -41,7 +41,7 @@ function inPoolCondition(vip: VirtualIP, allocations: Allocations): DesiredCondi
       message: `IPPool "${vip.pool}" is being deleted. ${keptHint}`,
     };
   }
-  if (ip !== undefined && !hasAddress(pool, ip)) {
+  if (ip !== undefined && !hasVip(pool, vip, ip)) {
     const message = `IPPool "${vip.pool}" does not contain ${vip.address}. ${keptHint}`;
     return { type, status: "False", reason: "OutsideSpec", message };
   }

@@ -8,9 +8,14 @@ import type { Labels } from "./meta.ts";
 export interface Namespace {
   readonly name: string;
   readonly labels: Labels;
+  /** Kept only for CLUSTER_NAMESPACE. */
+  readonly uid?: string;
 }
+
+/** Its UID identifies the cluster. */
+export const CLUSTER_NAMESPACE = "kube-system";
 
 export function parseNamespace(raw: Json): Namespace | undefined {
   const meta = parseMeta(raw);
-  return meta && { name: meta.name, labels: meta.labels };
+  return meta && { name: meta.name, labels: meta.labels, ...(meta.name === CLUSTER_NAMESPACE && { uid: meta.uid }) };
 }

@@ -130,6 +130,7 @@ export const pureImports: Readonly<Record<string, readonly string[] | "all">> = 
   "lib/runtime/errors.ts": "all",
   "lib/runtime/memoize.ts": "all",
   "lib/runtime/random.ts": ["drawRandom", "randomSeed"],
+  "node:crypto": ["createHash"],
   "ip-address": "all",
   "js-yaml": "all",
 };

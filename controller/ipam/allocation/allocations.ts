@@ -15,7 +15,7 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
 import { isInPrefix, suffixOf } from "../pools/dynamic-ipv6.ts";
-import { type ActivePool, hasAddress } from "../pools/pools.ts";
+import { type ActivePool, hasVip } from "../pools/pools.ts";
 import {
   type Allocator,
   buildAllocator,
@@ -25,6 +25,7 @@ import {
   type PoolOrder,
   poolOf,
 } from "./allocator.ts";
+import { createDhcpState, type DhcpState, leasedMacOf } from "./dhcp-leases.ts";
 import { type PoolUsage, updatePoolUsage } from "./pool-usage.ts";
 import { claimedIps, publishedAddresses } from "./published.ts";
 import { expandRequests, successorOfVip } from "./successors.ts";
@@ -89,6 +90,7 @@ export interface Allocations {
   readonly poolUsage: Map<string, PoolUsage>;
   /** The autoAssign pools that each namespace may use. Cleared when the pools or the namespace's labels change. */
   readonly poolOrderCache: Map<string, PoolOrder>;
+  readonly dhcp: DhcpState;
 }
 
 const MAX_QUARANTINE_COUNTS = 1_000;
@@ -156,6 +158,7 @@ export function createAllocations(): Allocations {
     poolsWithUnansweredProbe: new Set(),
     quarantineCounts: new Map(),
     previousVips: new Map(),
+    dhcp: createDhcpState(),
   };
 }
 
@@ -182,6 +185,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
   if (before !== undefined) updatePoolUsage(allocations.poolUsage, before, -1);
   removeFromIndex(allocations.vipsBySharingKey, before?.sharingKey ?? "", name);
   removeFromIndex(allocations.vipsByForeignMac, knownForeignMac(before), name);
+  removeFromIndex(allocations.dhcp.vipsByMac, leasedMacOf(before), name);
   if (before?.quarantine !== undefined && vip === undefined)
     setWithEviction(allocations.quarantineCounts, name, before.quarantine.times, MAX_QUARANTINE_COUNTS);
   if (vip === undefined) allocations.vips.delete(name);
@@ -191,6 +195,7 @@ export function setVip(allocations: Allocations, name: string, vip: VirtualIP | 
     trackIfOutsidePool(allocations, vip);
     addToIndex(allocations.vipsBySharingKey, vip.sharingKey ?? "", name);
     addToIndex(allocations.vipsByForeignMac, knownForeignMac(vip), name);
+    addToIndex(allocations.dhcp.vipsByMac, leasedMacOf(vip), name);
   }
   for (const service of vip?.services ?? []) addToIndex(allocations.vipsByService, serviceKey(service), name);
   const remaining = new Set(vip?.services.map(serviceKey));
@@ -371,7 +376,7 @@ function trackIfOutsidePool(allocations: Allocations, vip: VirtualIP): void {
   const ip = ipOfVipName(vip.meta.name);
   const pool = findPoolSpace(allocations.allocator, vip.pool)?.pool;
   if (ip === undefined || pool === undefined) return;
-  if (!hasAddress(pool, ip)) allocations.poolUsage.get(vip.pool)?.outsidePool.add(vip.meta.name);
+  if (!hasVip(pool, vip, ip)) allocations.poolUsage.get(vip.pool)?.outsidePool.add(vip.meta.name);
 }
 
 /** Inserts the entry as the newest, and evicts the oldest if the map then exceeds `max`. */

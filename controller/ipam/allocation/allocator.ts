@@ -20,6 +20,8 @@ export interface Allocator {
    * IPPools.
    */
   readonly pools: readonly ActivePool[];
+  /** Those of `pools` that have `spec.dhcp`. */
+  readonly dhcpPools: readonly ActivePool[];
   /** The free addresses of each pool, by its index in `pools`. An update copies the array: 1.5 µs for 1,000 pools. */
   readonly free: Readonly<Record<Family, readonly IntervalSet[]>>;
   /** Maps addresses, free or not, to their pool: disjoint ranges in ascending order. */
@@ -93,6 +95,7 @@ export function buildAllocator(pools: readonly ActivePool[], inUse: Iterable<Ip>
   };
   return {
     pools,
+    dhcpPools: pools.filter(({ dhcp }) => dhcp !== undefined),
     poolRanges,
     indexByName,
     free: freeSets,

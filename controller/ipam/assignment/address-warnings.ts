@@ -3,10 +3,10 @@
  * `kubectl berth explain` and `doctor` use the same texts.
  */
 import { formatIp } from "../../../lib/address/ip.ts";
-import { isProblemCondition } from "../../../lib/model/conditions.ts";
+import { findCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { LEASED_CONDITION, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { clusterUseOf } from "../allocation/allocator.ts";
 import { successorOfVip } from "../allocation/successors.ts";
 import { familyOfVipName, ipOfVipName } from "../allocation/vips.ts";
@@ -39,10 +39,13 @@ export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice
   };
 }
 
-/** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example as a ClusterIP. */
+/**
+ * Warns if the address is no longer in its pool, has lost its DHCP lease, or is used by the cluster itself, for example
+ * as a ClusterIP.
+ */
 export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | undefined {
   const clusterUse = clusterUseOf(context.allocations.allocator, ipOfVipName(vip.meta.name));
-  if (clusterUse === undefined) return outsidePoolWarning(vip, context);
+  if (clusterUse === undefined) return outsidePoolWarning(vip, context) ?? notLeasedWarning(vip);
   const remedy = remedyFor(vip, context, `annotate the Service with ${RENUMBER_ANNOTATION}`);
   return { reason: "ReservedAddressInUse", message: `${vip.address} is ${clusterUse}: ${remedy}` };
 }
@@ -55,6 +58,13 @@ export function problemsReportedBySpeakers(vip: VirtualIP, context: PlanContext)
   const isMisleading = ({ reason }: Condition) =>
     reason === "NoInterface" && outsidePoolWarning(vip, context) !== undefined;
   return vip.conditions.filter((condition) => isProblemCondition(condition) && !isMisleading(condition));
+}
+
+function notLeasedWarning({ dhcp, conditions }: VirtualIP): Notice | undefined {
+  const leased = dhcp && findCondition(conditions, LEASED_CONDITION);
+  return leased === undefined || leased.status === "True"
+    ? undefined
+    : { reason: "NotLeased", message: leased.message };
 }
 
 function remedyFor(vip: VirtualIP, { serviceOf }: PlanContext, howToRenumber: string): string {

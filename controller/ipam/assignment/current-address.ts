@@ -15,7 +15,8 @@
  * (`join` or `create`).
  *
  * An address that now belongs to another Service is skipped. An address that satisfies the Service's request is
- * preferred to one that does not. An address in an earlier IPv6 prefix of its pool is replaced by its successor.
+ * preferred to one that does not. An address in an earlier IPv6 prefix of its pool is replaced by its successor, and a
+ * leased address by the one that the DHCP server leases now.
  */
 
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
@@ -26,6 +27,7 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
 import { claimsOn, ownerOf, type StatusClaim, vipsOfService } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
+import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 import { priorIps } from "../allocation/prior-status.ts";
 import {
   findPublishedAddress,
@@ -41,6 +43,7 @@ import type { InheritedPoolSettings } from "../rules/pool-source.ts";
 import { evaluateConflict } from "../rules/quarantine.ts";
 import { type AddressRequest, renumberPrefix, sharingKeyOf } from "../rules/requests.ts";
 import { canShareWith, describeSharingConflict, shareRefusal } from "../rules/sharing.ts";
+import { followLease, hasOutdatedMac } from "./dhcp-lease.ts";
 import { followPrefix } from "./prefix-change.ts";
 import type { Problem } from "./problems.ts";
 import { type CurrentAddress, poolNameOf } from "./service-address.ts";
@@ -50,6 +53,8 @@ export type FamilyDecision = {
   readonly family: Family;
   /** A problem to report to the user. Also set if the address stays although the Service requested another one. */
   readonly problem: Problem | undefined;
+  /** The DHCP lease that the Service asks for. */
+  readonly need?: LeaseNeed | undefined;
 } & (CurrentAddress | { readonly type: "none" });
 
 /**
@@ -89,7 +94,7 @@ export function findCurrentAddress(
   request: AddressRequest | undefined,
 ): CurrentAddress | undefined {
   const possible = listPossibleAddresses(context, service, family, sharingKeyOf(service));
-  const found = possible.map((current) => followPrefix(context, service, current));
+  const found = possible.map((current) => followLease(context, service, followPrefix(context, service, current)));
   if (request === undefined) return found[0];
   const satisfying = found.filter((current) => satisfiesRequest(context, service, current, family, request));
   const renumbered =
@@ -307,7 +312,7 @@ export function isVipBeingCreatedByOther(context: PlanContext, service: Service)
  * - If neither place has the requested value, the condition's value is returned. The condition may have none because an
  *   older Berth stored the value only in the VirtualIP. If `entry` is missing too, the request counts as fulfilled.
  *
- * An address that the Service requests explicitly is never renumbered, so it fulfils every value.
+ * An address that is leased, or that the Service requests explicitly, is never renumbered, so it fulfils every value.
  */
 export function fulfilledRenumber(
   service: Service,
@@ -321,6 +326,7 @@ export function fulfilledRenumber(
   // already. The value is stored for that address too, so that after a downgrade a controller that does not know the
   // prefix leaves the address alone.
   if (renumber.startsWith(renumberPrefix(ip.family === 4 ? 6 : 4))) return renumber;
+  if (renumber !== "" && address.mac !== undefined) return renumber;
   const requested = request?.ips.get(ip.family);
   if (renumber !== "" && requested !== undefined && sameIp(requested, ip)) return renumber;
   const record = findPublishedAddress(service, ip);
@@ -337,7 +343,7 @@ export function fulfilledRenumber(
  * Whether the Service can stay on this address. Editing a pool never forces a change. Only these things do:
  * - The Service explicitly requests another address or pool.
  * - A foreign host is found using the address before any node has announced it. The address is then quarantined.
- * - The pool's IPv6 prefix has changed.
+ * - The pool's IPv6 prefix, or the Service's MAC in a DHCP pool, has changed.
  */
 export function satisfiesRequest(
   context: PlanContext,
@@ -349,6 +355,7 @@ export function satisfiesRequest(
   const ip = request.ips.get(family);
   if (ip !== undefined) return sameIp(ip, current.ip);
   if (findSuccessor(context.allocations.allocator, current.ip, poolNameOf(current)) !== undefined) return false;
+  if (hasOutdatedMac(context, service, current)) return false;
   if (request.renumber !== "" && fulfilledRenumber(service, current, request) !== request.renumber) return false;
   if (current.type === "keep" && evaluateConflict(context.allocations, current.vip) === "quarantine") return false;
   if (request.pools === undefined || current.type === "await") return true;

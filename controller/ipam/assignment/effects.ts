@@ -6,6 +6,7 @@ import { parseIp } from "../../../lib/address/ip.ts";
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Ingress } from "../../../lib/model/service.ts";
 import type { DesiredVipSpec } from "../../../lib/model/virtual-ip.ts";
+import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 
 /** The version of an object that a plan was made from. */
 export interface ObjectVersion {
@@ -83,6 +84,8 @@ export interface Plan {
   readonly notices?: readonly Notice[];
   /** Set for a pending Service: the VirtualIP names of the addresses that it requests. */
   readonly requestedVips?: readonly string[];
+  /** The DHCP leases that the Service has or waits for. */
+  readonly leaseNeeds?: readonly LeaseNeed[] | undefined;
 }
 
 /** The addresses whose VirtualIP the plan creates. The caller must mark them as in use before the first API call. */

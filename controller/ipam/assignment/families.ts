@@ -6,6 +6,7 @@ import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
+import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 import { publishedAndPriorIps } from "../allocation/prior-status.ts";
 import { formatRenumberPending } from "../allocation/published.ts";
 import { ipOfVipName } from "../allocation/vips.ts";
@@ -22,6 +23,7 @@ import {
   isDeleting,
   satisfiesRequest,
 } from "./current-address.ts";
+import { allocateLease, chooseDhcpPool, findOwnDhcpPool } from "./dhcp-lease.ts";
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type Problem } from "./problems.ts";
 import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
@@ -46,7 +48,12 @@ export function decideFamilies(
   const decisions = keepFamiliesTogether(context, service, request, combined).map((decision) =>
     withConflictProblem(context, service, withRenumberPending(service, decision, request), request.sharingKey),
   );
-  return mustWithholdAll(service, decisions) ? withholdAll(decisions) : decisions;
+  const final = mustWithholdAll(service, decisions) ? withholdAll(decisions) : decisions;
+  // A withheld lease stays listed. It would otherwise be released and asked for again, without end.
+  const need = allocated.get(4)?.need;
+  return need === undefined
+    ? final
+    : final.map((decision) => (decision.family === 4 ? { ...decision, need } : decision));
 }
 
 /**
@@ -90,7 +97,7 @@ export function keepCurrentAddresses(
   });
 }
 
-type AllocationResult = Extract<CurrentAddress, { type: "create" | "join" }> | { readonly problem: Problem };
+type AllocationResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
 
 function allocate(
   context: PlanContext,
@@ -109,8 +116,10 @@ function allocate(
   for (const [family, ip] of request.ips) {
     if (families.includes(family)) result.set(family, allocateRequested(currentContext(), service, ip, request));
   }
+  const ownDhcpPool = families.includes(4) && !result.has(4) && findOwnDhcpPool(context, current.get(4), request);
+  if (ownDhcpPool) result.set(4, allocateLease(currentContext(), service, ownDhcpPool, request));
   for (const family of families) {
-    if (request.ips.has(family)) continue;
+    if (result.has(family)) continue;
     const { vip } = findJoinable(currentContext(), service, family, request.sharingKey, request.pools);
     const ip = vip && ipOfVipName(vip.meta.name);
     const joined = vip !== undefined && ip !== undefined ? ({ type: "join", ip, vip } as const) : undefined;
@@ -121,6 +130,11 @@ function allocate(
       findRequestedBySharer(currentContext(), service, family, request) ??
       (current.get(family) === undefined ? findPreviousAddress(currentContext(), service, family, request) : undefined);
     if (found !== undefined) result.set(family, found);
+  }
+  if (families.includes(4) && !result.has(4) && context.allocations.allocator.dhcpPools.length > 0) {
+    const rival = chooseFreeAddresses(currentContext(), service, [4], request).get(4)?.pool;
+    const pool = chooseDhcpPool(currentContext(), service, request, rival);
+    if (pool !== undefined) result.set(4, allocateLease(currentContext(), service, pool, request));
   }
   const rest = families.filter((family) => !result.has(family));
   const choices = chooseFreeAddresses(currentContext(), service, rest, request);
@@ -133,8 +147,8 @@ function allocate(
 }
 
 /**
- * The decisions of this reconcile that pool usage does not include yet: new addresses, and addresses that move to
- * another pool.
+ * The decisions of this reconcile that pool usage does not include yet: new addresses, awaited leases, and addresses
+ * that move to another pool.
  */
 function uncountedAllocations(
   { allocations }: PlanContext,
@@ -142,7 +156,9 @@ function uncountedAllocations(
   decisions: readonly (readonly [Family, CurrentAddress | AllocationResult | undefined])[],
 ): readonly DecidedAllocation[] {
   return decisions.flatMap(([family, decision]): readonly DecidedAllocation[] => {
-    if (decision === undefined || !("ip" in decision) || decision.type === "await") return [];
+    if (decision === undefined) return [];
+    if (!("ip" in decision)) return decision.need === undefined ? [] : [{ family, pool: decision.need.pool }];
+    if (decision.type === "await") return [];
     if (decision.type === "create") return [{ family, pool: decision.pool.name }];
     const { name } = resolvePool(decision.vip, service, allocations);
     if (name === decision.vip.pool) {

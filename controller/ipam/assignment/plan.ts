@@ -36,6 +36,7 @@ import {
   isVipBeingCreatedByOther,
   ownVips,
 } from "./current-address.ts";
+import { hostnameNotices, leaseNeedsOf, leaseWaitNotice, leaseWarnings } from "./dhcp-effects.ts";
 import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
 import { decideFamilies, keepCurrentAddresses } from "./families.ts";
 import { prefixChangeWarnings } from "./prefix-change.ts";
@@ -96,7 +97,7 @@ function staleVips({ key, service, context }: PlanInput): readonly VirtualIP[] {
 }
 
 function planAssignment(service: Service, stale: readonly VirtualIP[], input: PlanInput): Plan {
-  const { context, wallMs } = input;
+  const { context } = input;
   const parsed = parseRequest(service);
   const request = parsed.ok ? ok(resolveSuffix(context, service, parsed.value)) : parsed;
   // If another Service with the same sharing key is being assigned an address, wait: this one may be able to join it.
@@ -104,13 +105,28 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
   const joinsSoon =
     sharingKey !== "" && isSharedAddressBeingCreated(context.allocations, sharingKey, serviceKey(service.meta));
   if (joinsSoon || isVipBeingCreatedByOther(context, service)) {
-    return { effects: [], outcome: "not-assigned", isPending: true };
+    const leaseNeeds = context.allocations.dhcp.needs.get(serviceKey(service.meta));
+    return { effects: [], outcome: "not-assigned", isPending: true, leaseNeeds };
   }
   const decisions = request.ok
     ? decideFamilies(context, service, request.value)
     : keepCurrentAddresses(context, service, { reason: "BadRequest", message: request.reason });
-  const waiting = planWaitForPool(service, decisions, input);
-  if (waiting !== undefined) return waiting;
+  const leaseNeeds = leaseNeedsOf(context, service, decisions);
+  const plan = planWaitForPool(service, decisions, input) ?? planDecisions(service, request, decisions, stale, input);
+  if (leaseNeeds === undefined) return plan;
+  const notices = [...(plan.notices ?? []), ...hostnameNotices(service)];
+  const leaseWait = leaseWaitNotice(decisions);
+  // The outcome depends on the Service's own lease, so it is not retried as one of a group.
+  return { ...plan, leaseNeeds, notices: leaseWait ? [leaseWait, ...notices] : notices, requestFingerprint: "" };
+}
+
+function planDecisions(
+  service: Service,
+  request: Result<AddressRequest>,
+  decisions: readonly FamilyDecision[],
+  stale: readonly VirtualIP[],
+  { context, wallMs }: PlanInput,
+): Plan {
   const validRequest = request.ok ? request.value : undefined;
   const assigned = decisions.flatMap((decision) => (decision.type === "none" ? [] : [decision.ip]));
   const ingress = assigned.map((ip) => ingressOf(formatIp(ip)));
@@ -130,15 +146,17 @@ function planAssignment(service: Service, stale: readonly VirtualIP[], input: Pl
     ),
     ...toQuarantine.flatMap((vip) => planQuarantine(vip, key, context, wallMs)),
   ];
-  const warn = condition.reason !== "Assigned" && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
+  const isProblem = condition.reason !== "Assigned" && leaseWaitNotice(decisions) === undefined;
+  const warn = isProblem && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
   const effects: Effect[] = [
     ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
     ...prefixChangeWarnings(context, service, assigned),
+    ...leaseWarnings(service, decisions, validRequest),
     ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),
     ...(request.ok ? notSharedWarnings(decisions, service, request.value, context) : []),
-    ...lostAddressWarnings(decisions, service, sharingKey, context),
+    ...lostAddressWarnings(decisions, service, sharingKeyOf(service) ?? "", context),
   ];
   const isPending = decisions.some((decision) => decision.problem !== undefined || decision.type === "await");
   const outcome = outcomeOf(condition);

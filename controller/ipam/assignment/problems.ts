@@ -15,6 +15,7 @@ import { overlap, runs } from "../pools/interval-set.ts";
 import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, type PoolEntry } from "../pools/pools.ts";
 import { NODE_PORT_HINT } from "../pools/reserved-addresses.ts";
+import { leaseRuleProblem } from "../rules/dhcp-rules.ts";
 import { poolForSuffix, quotaProblem, ruleProblem } from "../rules/pool-rules.ts";
 import { annotationName, POOL_ANNOTATIONS, parseRequest } from "../rules/requests.ts";
 import { shareRefusal } from "../rules/sharing.ts";
@@ -36,6 +37,11 @@ type NoAddressReason =
   | "AddressConflict"
   /** A host replies for this address and several others, so it is probably doing proxy ARP. */
   | "ProxyARP"
+  /** No speaker has reported on the Service's DHCP lease yet. */
+  | "WaitingForLease"
+  | "NoDHCPOffer"
+  /** The DHCP server refused the lease, or Berth declined its address. */
+  | "LeaseRefused"
   /** The Service requires dual stack, and the other IP family has no address for it. */
   | "OtherFamilyMissing";
 
@@ -191,6 +197,8 @@ function explainNamedPool(context: PlanContext, service: Service, family: Family
   if (entry === undefined) return { reason: "PoolNotFound", message: poolNotFoundMessage(service, name) };
   const pool = findPoolSpace(context.allocations.allocator, name)?.pool;
   if (entry.effectiveConfig === undefined || pool === undefined) return poolNotReadyProblem(name, entry);
+  const noLease = family === 4 && pool.dhcp !== undefined ? leaseRuleProblem(context, service, pool) : undefined;
+  if (noLease !== undefined) return noLease;
   if (family === 6 && lacksPrefix(pool.dynamic)) return ruleProblem(context, service, pool) ?? noPrefixProblem(pool);
   if (pool.allocatable[family] === undefined) {
     const specHasAddresses = specHasFamily(entry.effectiveConfig, family);
@@ -252,15 +260,20 @@ function explainAutoAssignPools(context: PlanContext, service: Service, family: 
   );
   if (family === 6 && withoutPrefix !== undefined) return noPrefixProblem(withoutPrefix);
   const autoAssignPools = allocations.allocator.pools.filter((pool) => pool.autoAssign && pool.allocatable[family]);
-  const refusals = autoAssignPools.flatMap((pool) => explainRulesOrQuota(context, service, family, pool) ?? []);
+  const dhcpPools = allocations.allocator.dhcpPools.filter((pool) => pool.autoAssign && family === 4);
+  const refusals: readonly Problem[] = [
+    ...autoAssignPools.flatMap((pool) => explainRulesOrQuota(context, service, family, pool) ?? []),
+    ...dhcpPools.flatMap((pool) => leaseRuleProblem(context, service, pool) ?? []),
+  ];
   const full = autoAssignPools.filter((pool) => explainRulesOrQuota(context, service, family, pool) === undefined);
   if (full.length > 0) {
     const message = `No free IPv${family} addresses in any IPPool (${joinWithLimit(
       full.map((pool) => pool.name),
       MAX_POOLS_PER_MESSAGE,
     )}). Add addresses or delete a Service`;
-    const quotas = refusals.filter((problem) => problem.reason === "QuotaExceeded").map((problem) => problem.message);
-    return { reason: "PoolExhausted", message: [message, ...quotas.slice(0, MAX_POOLS_PER_MESSAGE)].join("; ") };
+    const limits = refusals.filter(({ reason }) => reason === "QuotaExceeded" || reason === "PoolExhausted");
+    const details = limits.slice(0, MAX_POOLS_PER_MESSAGE).map((problem) => problem.message);
+    return { reason: "PoolExhausted", message: [message, ...details].join("; ") };
   }
   const reason = REASONS_BY_PRIORITY.find((candidate) => refusals.some((problem) => problem.reason === candidate));
   if (reason !== undefined) {
@@ -303,6 +316,9 @@ function explainNotInAnyPool(
     const where = requestedPools === undefined ? "any IPPool" : `IPPool ${requestedPools.join(" or ")}`;
     return `${formatIp(ip)} is not among the suffixes of ${where}. Add it to spec.dynamicIPv6.suffixes, or request a different suffix or a full address`;
   }
+  const dhcpPool = context.allocations.allocator.dhcpPools.find(({ name }) => requestedPools?.includes(name) ?? true);
+  if (ip.family === 4 && dhcpPool !== undefined)
+    return `${formatIp(ip)} is not in any IPPool, and IPPool "${dhcpPool.name}" cannot request an address from its DHCP server. Remove the request and reserve the address on the server, or add it to a pool without spec.dhcp`;
   const dynamicPool = context.allocations.allocator.pools.find(
     ({ dynamic }) => (withCurrentPrefix(dynamic, ip)?.value ?? ip.value) !== ip.value,
   );

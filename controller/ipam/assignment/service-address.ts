@@ -3,11 +3,15 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { InheritedPoolSettings } from "../rules/pool-source.ts";
 
 /** An address of a Service, and what must happen to its VirtualIP. */
-export type CurrentAddress =
+export type CurrentAddress = {
+  /** Set if the address is leased in a pool that has `spec.dhcp`. */
+  readonly mac?: string;
+} & (
   | { readonly type: "keep"; readonly ip: Ip; readonly vip: VirtualIP }
   /**
    * The VirtualIP must be created. `inUseBefore` is set if the address is not new but already in the Service's status,
-   * so that clients may be using it. `predecessor` is the VirtualIP that it replaces after a change of IPv6 prefix.
+   * so that clients may be using it. `predecessor` is the VirtualIP that it replaces after a change of IPv6 prefix or
+   * of a DHCP lease.
    */
   | {
       readonly type: "create";
@@ -25,7 +29,8 @@ export type CurrentAddress =
    * The VirtualIP is being deleted by hand. The status keeps the address, and the VirtualIP is recreated once it is
    * gone.
    */
-  | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP };
+  | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP }
+);
 
 /** The pool that the address was, or is being, assigned from. */
 export function poolNameOf(address: CurrentAddress): string {

@@ -14,7 +14,7 @@ import { type AddressRequest, annotationName, IPS_ANNOTATIONS, sharingKeyOf } fr
 import { findJoinable } from "../rules/sharing.ts";
 import { type FamilyDecision, fulfilledRenumber, isLost } from "./current-address.ts";
 import type { Effect, Notice } from "./effects.ts";
-import { buildServiceEntry, buildVipSpec, withoutService } from "./vip-spec.ts";
+import { buildServiceEntry, buildVipSpec, withoutService, withReportedServer } from "./vip-spec.ts";
 
 /** Creates the decision's VirtualIP, or updates its copy of the Service's and the pool's settings. */
 export function planVipWrite(
@@ -26,7 +26,7 @@ export function planVipWrite(
   const sharingKey = sharingKeyOf(service);
   switch (decision.type) {
     case "create": {
-      const { ip, pool, inUseBefore, predecessor } = decision;
+      const { ip, pool, inUseBefore, predecessor, mac } = decision;
       const entry = buildServiceEntry(service, fulfilledRenumber(service, decision, request));
       const moved = predecessor && buildVipSpec(predecessor, service, entry, sharingKey, context);
       const spec = {
@@ -35,6 +35,7 @@ export function planVipWrite(
         services: moved?.services ?? [entry],
         sharingKey: moved?.sharingKey ?? sharingKey,
         inUseBefore,
+        dhcp: mac === undefined ? undefined : withReportedServer(context, { mac }, formatIp(ip)),
         ...inheritedSettings(pool),
       };
       return [{ type: "create-vip", name: virtualIpName(ip), spec }];
@@ -44,7 +45,8 @@ export function planVipWrite(
       const { vip } = decision;
       const entry = buildServiceEntry(service, fulfilledRenumber(service, decision, request));
       const spec = buildVipSpec(vip, service, entry, sharingKey, context);
-      if (isSpecUpToDate(vip, spec)) return [];
+      // A decision for a DHCP lease can have a modified copy of the VirtualIP.
+      if (isSpecUpToDate(context.allocations.vips.get(vip.meta.name) ?? vip, spec)) return [];
       const { name, uid, resourceVersion } = vip.meta;
       return [{ type: "update-vip", name, uid, resourceVersion, spec }];
     }

@@ -4,9 +4,12 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import {
   type DesiredVipSpec,
   SOURCE_RANGES_MAX,
+  type VipDhcp,
   type VirtualIP,
   type VirtualIPService,
 } from "../../../lib/model/virtual-ip.ts";
+import { poolOf } from "../allocation/allocator.ts";
+import { ipOfVipName } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { effectiveSharingKey } from "../rules/sharing.ts";
@@ -42,7 +45,16 @@ export function buildVipSpec(
   const keyIfShared = effectiveSharingKey(context.allocations, service.meta.uid, sharingKey ?? "", vip);
   const key = services.length === 1 ? (sharingKey ?? vip.sharingKey) : keyIfShared;
   const { address, inUseBefore } = vip;
-  return { address, pool: pool.name, services, sharingKey: key, inUseBefore, ...inheritedSettings(pool) };
+  // The lease is renewed until the address's pool lists it in `spec.addresses`.
+  const ip = vip.dhcp && ipOfVipName(vip.meta.name);
+  const isStatic = ip !== undefined && poolOf(context.allocations.allocator, ip)?.name === pool.name;
+  const dhcp = vip.dhcp === undefined || isStatic ? undefined : withReportedServer(context, vip.dhcp, address);
+  return { address, pool: pool.name, services, sharingKey: key, inUseBefore, dhcp, ...inheritedSettings(pool) };
+}
+
+export function withReportedServer({ allocations }: PlanContext, dhcp: VipDhcp, address: string): VipDhcp {
+  const lease = allocations.dhcp.reports.get(dhcp.mac)?.lease;
+  return lease?.address === address ? { ...dhcp, server: lease.server } : dhcp;
 }
 
 /**
@@ -51,7 +63,7 @@ export function buildVipSpec(
  */
 export function withoutService(vip: VirtualIP, key: string): DesiredVipSpec {
   const services = vip.services.filter((other) => serviceKey(other) !== key);
-  const { address, pool, sharingKey, inUseBefore } = vip;
-  const spec = { address, pool, services, ...inheritedSettings(vip) };
+  const { address, pool, sharingKey, inUseBefore, dhcp } = vip;
+  const spec = { address, pool, services, dhcp, ...inheritedSettings(vip) };
   return services.length === 0 ? spec : { ...spec, sharingKey, inUseBefore };
 }

@@ -2,7 +2,7 @@
 import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { checkUsableRange, formatRange, type IpRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseRanges } from "../../../lib/address/user-input.ts";
-import { type IPPoolSpec, type PoolSettings, poolSettings } from "../../../lib/model/ip-pool.ts";
+import { type DhcpSpec, type IPPoolSpec, type PoolSettings, poolSettings } from "../../../lib/model/ip-pool.ts";
 import { checkRoutes } from "./bgp-routes.ts";
 import { type DynamicIPv6, expandRanges, lacksPrefix, NO_PREFIX_TEXT, parseDynamicIPv6 } from "./dynamic-ipv6.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
@@ -13,10 +13,18 @@ export interface AddressSets {
   readonly 6: IntervalSet;
 }
 
+interface DhcpConfig extends DhcpSpec {
+  /** Leases for these IPv4 addresses are declined. */
+  readonly excluded: IntervalSet;
+  readonly avoidBuggyIPs: boolean;
+}
+
 export interface PoolConfig extends PoolSettings {
   readonly name: string;
   /** `spec.addresses` and the expanded suffixes, without the addresses that are never allocated. */
   readonly allocatable: AddressSets;
+  /** Absent unless the pool has `spec.dhcp`. `allocatable` then has no IPv4 addresses. */
+  readonly dhcp?: DhcpConfig | undefined;
   /** Absent unless the pool has `spec.dynamicIPv6`. */
   readonly dynamic?: DynamicIPv6 | undefined;
   /**
@@ -110,7 +118,7 @@ export function compilePool(name: string, pool: IPPoolSpec, ipv6Prefix?: string)
   const ranges = [...staticRanges, ...expanded];
   const dynamicTexts = (expanded.length > 0 ? expanded : (dynamic?.suffixes ?? [])).map(formatRange);
   const addressesText = [...addresses.map((parsed) => parsed.text), ...dynamicTexts].join(",");
-  problems.push(...dynamicProblems, ...duplicateProblems(staticRanges));
+  problems.push(...dynamicProblems, ...dhcpProblems(pool, staticRanges), ...duplicateProblems(staticRanges));
   if (pool.avoidBuggyIPs && size(addAll(undefined, ofFamily(ranges, 4))) > MAX_AVOID_BUGGY_SIZE) {
     problems.push({
       reason: "TooLarge",
@@ -129,13 +137,18 @@ export function compilePool(name: string, pool: IPPoolSpec, ipv6Prefix?: string)
   const buggy = pool.avoidBuggyIPs ? buggyRuns(ofFamily(ranges, 4)) : [];
   const allocatable = { 4: removeAll(afterExclusions[4], buggy), 6: withoutAnycastAddresses(afterExclusions[6]) };
   const isEmpty = size(allocatable[4]) + size(allocatable[6]) === 0n;
-  if (isEmpty && !lacksPrefix(dynamic)) problems.push(...emptyPoolProblems(afterExclusions));
+  if (isEmpty && !lacksPrefix(dynamic) && pool.dhcp === undefined) problems.push(...emptyPoolProblems(afterExclusions));
   if (lacksPrefix(dynamic)) problems.push({ reason: "NoIPv6Prefix", message: `spec.dynamicIPv6 ${NO_PREFIX_TEXT}` });
   return {
     config: {
       name,
       ...poolSettings(pool),
       allocatable,
+      dhcp: pool.dhcp && {
+        ...pool.dhcp,
+        excluded: addAll(undefined, ofFamily(excludedRanges, 4)),
+        avoidBuggyIPs: pool.avoidBuggyIPs,
+      },
       dynamic,
       text: ranges.map(formatRange).join(","),
       // For an empty pool, the Empty problem already says this.
@@ -144,6 +157,18 @@ export function compilePool(name: string, pool: IPPoolSpec, ipv6Prefix?: string)
     problems,
     addresses: addressesText,
   };
+}
+
+function dhcpProblems({ dhcp, bgp }: IPPoolSpec, ranges: readonly IpRange[]): readonly PoolProblem[] {
+  if (dhcp === undefined) return [];
+  if (bgp !== undefined) {
+    const message = "spec.dhcp: must not be combined with spec.bgp. Use a separate pool for BGP";
+    return [{ reason: "InvalidRoute", message }];
+  }
+  const [ipv4] = ofFamily(ranges, 4);
+  if (ipv4 === undefined) return [];
+  const message = `spec.dhcp: must not be combined with the IPv4 addresses ${formatRange(ipv4)}. Remove them from spec.addresses, or use a separate pool for them`;
+  return [{ reason: "InvalidRange", message }];
 }
 
 function compileDynamicIPv6(

@@ -6,6 +6,7 @@ import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.
 import { formatRange, rangeContains } from "../../../lib/address/range.ts";
 import { usesLayer2 } from "../../../lib/model/bgp/rules.ts";
 import type { IPPool, IPPoolSpec } from "../../../lib/model/ip-pool.ts";
+import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import {
   type ClusterRange,
   type ClusterRanges,
@@ -147,6 +148,11 @@ export function activePools(
 /** Whether the address belongs to the pool, allocatable or not. */
 export function hasAddress({ owned }: Pick<ActivePool, "owned">, ip: Ip): boolean {
   return contains(owned[ip.family], ip.value);
+}
+
+/** Whether the VirtualIP's address `ip` belongs to the pool, either to its ranges or as one of its DHCP leases. */
+export function hasVip(pool: ActivePool, vip: VirtualIP, ip: Ip): boolean {
+  return hasAddress(pool, ip) || (pool.dhcp !== undefined && vip.dhcp !== undefined && vip.pool === pool.name);
 }
 
 /** Returns why the pool does not allocate this address, if it is reserved or in a Service CIDR. */

@@ -23,6 +23,8 @@ export interface RuleContext {
   readonly allocations: Allocations;
   /** The labels of a Namespace. Undefined while it is unknown, in which case no selector matches. */
   readonly namespaceLabels: (name: string) => Labels | undefined;
+  /** The default for `spec.dhcp.clusterName`. Undefined while it is unknown. */
+  readonly clusterUid?: string | undefined;
   /** What the current reconcile has already decided for the Service's other families. */
   readonly decided?: readonly DecidedAllocation[];
 }
@@ -64,8 +66,10 @@ export function quotaProblem(
   family: Family,
   space: PoolSpace,
 ): PoolRuleProblem | undefined {
-  if (remainingQuota(context, service, space, [family]) > 0) return undefined;
-  const { name, quota } = space.pool;
+  return remainingQuota(context, service, space, [family]) > 0 ? undefined : quotaExceeded(service, space.pool);
+}
+
+export function quotaExceeded(service: Service, { name, quota }: PoolConfig): PoolRuleProblem {
   const message = `namespace "${service.meta.namespace}" has reached its quota of ${quota} addresses in IPPool "${name}". Delete a Service, or raise the quota`;
   return { reason: "QuotaExceeded", message };
 }

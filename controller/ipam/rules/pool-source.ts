@@ -6,7 +6,7 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { ipOfVipName } from "../allocation/vips.ts";
-import { hasAddress, type Pools } from "../pools/pools.ts";
+import { hasVip, type Pools } from "../pools/pools.ts";
 import { isPoolRequestedByAny } from "./pool-rules.ts";
 
 /** The settings that a VirtualIP copies from its pool. */
@@ -31,7 +31,7 @@ export function resolvePool(vip: VirtualIP, service: Service, allocations: Alloc
   const ip = ipOfVipName(vip.meta.name);
   const lastKnown = { name: vip.pool, ...inheritedSettings(vip) };
   if (ip === undefined) return lastKnown;
-  if (currentPool !== undefined && !currentPool.deleting && hasAddress(currentPool, ip)) return currentPool;
+  if (currentPool !== undefined && !currentPool.deleting && hasVip(currentPool, vip, ip)) return currentPool;
   const isRequested = isPoolRequestedByAny(allocations, vip.pool, service, vip.services.map(serviceKey));
   const containingPool = isRequested ? undefined : poolOf(allocator, ip);
   if (containingPool !== undefined && !containingPool.deleting) return containingPool;

@@ -14,7 +14,7 @@ import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.
 import { type Allocations, type SharingInfo, setSharer, vipsOfService } from "../allocation/allocations.ts";
 import { clusterUseOf, findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { familyOfVipName, ipOfVipName, reportedForeignMac } from "../allocation/vips.ts";
-import { hasAddress } from "../pools/pools.ts";
+import { hasVip } from "../pools/pools.ts";
 import { quotaProblem, type RuleContext, ruleProblem } from "./pool-rules.ts";
 import { resolvePool } from "./pool-source.ts";
 import { annotationName, IPS_ANNOTATIONS, requestedPoolsOf, SHARING_ANNOTATIONS, sharingKeyOf } from "./requests.ts";
@@ -186,7 +186,7 @@ export function poolRefusal(
   // Services keep an address that was removed from the pool. Others may join it only by requesting that address, since
   // otherwise it might never become free.
   const ip = ipOfVipName(vip.meta.name);
-  if (!isRequestedByIp && (ip === undefined || !hasAddress(space.pool, ip))) {
+  if (!isRequestedByIp && (ip === undefined || !hasVip(space.pool, vip, ip))) {
     return `it is no longer in IPPool "${name}", so only Services that request it explicitly (${annotationName(service, IPS_ANNOTATIONS)}) can share it`;
   }
   // The cluster itself may use the address, for example as a ClusterIP or a gateway.

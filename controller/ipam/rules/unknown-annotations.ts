@@ -9,6 +9,7 @@ import { MARK_PODS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { editDistance } from "../../../lib/model/text.ts";
 import {
+  HOSTNAME_ANNOTATION,
   IPS_ANNOTATIONS,
   isUnspecified,
   POOL_ANNOTATIONS,
@@ -25,6 +26,7 @@ const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliase
   { sources: POOL_ANNOTATIONS, aliases: ["pools", "ip-pool", "address-pools"] },
   { sources: SHARING_ANNOTATIONS, aliases: ["share", "shared-ip", "allow-shared"] },
   { sources: [RENUMBER_ANNOTATION], aliases: [] },
+  { sources: [HOSTNAME_ANNOTATION], aliases: [] },
   { sources: [MARK_PODS_ANNOTATION], aliases: [] },
 ];
 const DOMAINS = ["berth.dev", "metallb.io", "metallb.universe.tf"];

@@ -1,0 +1,89 @@
+/** Derives a VirtualIP's `status.dhcp` and Leased condition from the report on its lease. */
+import { formatIp } from "../../lib/address/ip.ts";
+import {
+  conditionJson,
+  type DesiredCondition,
+  isConditionUpToDate,
+  stampCondition,
+  withCondition,
+} from "../../lib/model/conditions.ts";
+import { type JsonObject, sortedJson } from "../../lib/model/decode.ts";
+import { fieldsJson } from "../../lib/model/field.ts";
+import { DHCP_STATUS_FIELDS, LEASED_CONDITION, type VirtualIP } from "../../lib/model/virtual-ip.ts";
+import type { Allocations } from "../ipam/allocation/allocations.ts";
+import type { NodeDhcpReport } from "../ipam/allocation/dhcp-leases.ts";
+import { ipOfVipName } from "../ipam/allocation/vips.ts";
+import { explainStay } from "../ipam/assignment/dhcp-lease.ts";
+import { boundAddress } from "../ipam/rules/dhcp-rules.ts";
+
+/** The schema's limits. The texts come from a speaker's Lease. */
+const MAX_END_LENGTH = 64;
+const MAX_INTERFACE_LENGTH = 32;
+
+/**
+ * Returns the status for a merge patch, or undefined if nothing needs to be written. Without a report, the status stays
+ * as it is until `isReportOverdue`.
+ */
+export function planLeaseStatus(
+  vip: VirtualIP,
+  allocations: Allocations,
+  isReportOverdue: boolean,
+  wallMs: number,
+): JsonObject | undefined {
+  // A write would only delay the deletion of a released address.
+  if (vip.services.length === 0) return undefined;
+  if (vip.dhcp === undefined) {
+    const others = vip.conditions.filter(({ type }) => type !== LEASED_CONDITION);
+    const isClean = vip.dhcpStatus === undefined && others.length === vip.conditions.length;
+    return isClean ? undefined : { dhcp: null, conditions: others.map(conditionJson) };
+  }
+  const { mac } = vip.dhcp;
+  const report = allocations.dhcp.reports.get(mac);
+  if (report === undefined && !isReportOverdue) return undefined;
+  const desired = leasedCondition(vip, mac, report, allocations);
+  if (desired === undefined) return undefined;
+  const stored = fieldsJson(DHCP_STATUS_FIELDS, vip.dhcpStatus ?? {});
+  const dhcp = { ...stored, ...(report && reportedStatus(vip, report)) };
+  if (isConditionUpToDate(vip.conditions, desired) && sortedJson(dhcp) === sortedJson(stored)) return undefined;
+  const condition = stampCondition(vip.conditions, desired, { wallMs, observedGeneration: undefined });
+  return { dhcp, conditions: withCondition(vip.conditions, condition).map(conditionJson) };
+}
+
+/** A speaker that has taken a lease over knows its end only after a renewal. */
+function reportedStatus({ address }: VirtualIP, report: NodeDhcpReport): JsonObject {
+  const { node, lease, end } = report;
+  const times = lease?.address === address && { leaseEnd: end?.slice(0, MAX_END_LENGTH), leaseSeconds: lease.seconds };
+  return fieldsJson(DHCP_STATUS_FIELDS, { ...times, node, interface: report.interface.slice(0, MAX_INTERFACE_LENGTH) });
+}
+
+/** Undefined if the Services are about to move to another address. */
+function leasedCondition(
+  { address, pool, meta }: VirtualIP,
+  mac: string,
+  report: NodeDhcpReport | undefined,
+  allocations: Allocations,
+): DesiredCondition | undefined {
+  const type = LEASED_CONDITION;
+  const lease = `the lease of ${address} for MAC ${mac}`;
+  if (report === undefined) {
+    const message = `No speaker reports on ${lease}, or two report different addresses. Check that a speaker runs on a node that IPPool "${pool}" selects`;
+    return { type, status: "Unknown", reason: "NoReport", message };
+  }
+  const notLeased = (reason: string, cause: string): DesiredCondition => {
+    const message = `${cause}. Berth still announces ${address}, but the server may give it to another host`;
+    return { type, status: "False", reason, message };
+  };
+  const [current, leased] = [ipOfVipName(meta.name), boundAddress(allocations, mac)];
+  if (current !== undefined && leased !== undefined && leased.value !== current.value) {
+    const cause = explainStay(allocations, { mac, pool }, current, leased);
+    if (cause === undefined) return undefined;
+    return notLeased("OtherAddress", `The DHCP server leased ${formatIp(leased)} to MAC ${mac}, but ${cause}`);
+  }
+  const { state, detail = "no reason given" } = report;
+  if (state === "Bound") return { type, status: "True", reason: state, message: `The DHCP server granted ${lease}` };
+  if (state === "NoReply" && (report.lease?.address ?? address) === address)
+    return { type, status: "True", reason: state, message: `The DHCP server does not reply to renewals of ${lease}` };
+  if (state === "Refused") return notLeased(state, `The DHCP server did not renew ${lease}: ${detail}`);
+  const reason = state === "NoOffer" ? state : "Expired";
+  return notLeased(reason, `No DHCP server replies, and ${lease} has ended`);
+}

@@ -1,0 +1,155 @@
+/**
+ * Gives a Service the IPv4 address of its DHCP lease. The plan names the leases that the Service needs, the controller
+ * lists them for the speakers, and a report that an address is bound causes the next plan.
+ *
+ * If the server leases another address to the same MAC, all Services on the old one move together, as they do after a
+ * change of IPv6 prefix. If a Service's MAC changes, it keeps the old lease until the new one is bound.
+ */
+import { formatIp, type Ip, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { type Service, serviceKey } from "../../../lib/model/service.ts";
+import { type Allocations, claimsOn, ownerOf } from "../allocation/allocations.ts";
+import { type LeaseNeed, listLeases } from "../allocation/dhcp-leases.ts";
+import type { PlanContext } from "../context.ts";
+import type { ActivePool } from "../pools/pools.ts";
+import { boundAddress, declineReason, findDhcpPool, leaseRuleProblem, macOfService } from "../rules/dhcp-rules.ts";
+import { resolvePool } from "../rules/pool-source.ts";
+import type { AddressRequest } from "../rules/requests.ts";
+import { joinRefusal } from "../rules/sharing.ts";
+import type { Problem } from "./problems.ts";
+import { type CurrentAddress, poolNameOf } from "./service-address.ts";
+
+export type LeaseResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
+
+/** Sets `mac` if the address is leased, and returns the server's new address instead if the Service can move to it. */
+export function followLease(context: PlanContext, service: Service, current: CurrentAddress): CurrentAddress {
+  const { allocations } = context;
+  const lease = leaseOf(context, service, current);
+  const pool = lease && findDhcpPool(allocations, lease.pool);
+  if (lease === undefined || pool === undefined) return current;
+  const ip = boundAddress(allocations, lease.mac);
+  const stays = ip === undefined || sameIp(ip, current.ip) || explainStay(allocations, lease, current.ip, ip);
+  const predecessor = current.type === "create" ? undefined : current.vip;
+  const next = stays ? undefined : takeAddress(allocations, service, pool, lease.mac, ip);
+  return next?.type === "create" ? { ...next, predecessor } : (next ?? { ...current, mac: lease.mac });
+}
+
+/** The lease that an address has in a pool with `spec.dhcp`. */
+export function leaseOf(context: PlanContext, service: Service, address: CurrentAddress): LeaseNeed | undefined {
+  const { allocations } = context;
+  if (address.ip.family !== 4 || allocations.allocator.dhcpPools.length === 0) return undefined;
+  const name = address.type === "create" ? address.pool.name : resolvePool(address.vip, service, allocations).name;
+  const pool = findDhcpPool(allocations, name);
+  if (pool === undefined) return undefined;
+  // If the VirtualIP was lost, the previous plan knows its MAC, unless the controller has restarted since.
+  const previous = allocations.dhcp.needs.get(serviceKey(service.meta))?.find((need) => need.pool === name);
+  const mac =
+    address.type === "create"
+      ? (address.mac ?? previous?.mac ?? macOfService(context, pool, service.meta))
+      : address.vip.dhcp?.mac;
+  return mac === undefined ? undefined : { mac, pool: name };
+}
+
+/** Why the Services on `current` do not move to the address that the server now leases, or undefined if they do. */
+export function explainStay(allocations: Allocations, lease: LeaseNeed, current: Ip, leased: Ip): string | undefined {
+  const reason = declineReason(allocations, lease, leased);
+  if (reason !== undefined) return `that address is ${reason}`;
+  if (findDhcpPool(allocations, lease.pool) === undefined) return `IPPool "${lease.pool}" no longer uses DHCP`;
+  const requesters = allocations.requesters.get(virtualIpName(current));
+  const requester = claimsOn(allocations, current).find(({ key }) => requesters?.has(key));
+  return requester && `${requester.key} requests ${formatIp(current)}`;
+}
+
+/** Whether the address is leased under a MAC that the Service should no longer have. */
+export function hasOutdatedMac(context: PlanContext, service: Service, current: CurrentAddress): boolean {
+  const pool = current.mac === undefined ? undefined : findDhcpPool(context.allocations, poolNameOf(current));
+  return pool !== undefined && (macOfService(context, pool, service.meta) ?? current.mac) !== current.mac;
+}
+
+/** The pool in which a leased address is replaced. Only a request for another pool makes the Service leave it. */
+export function findOwnDhcpPool(
+  { allocations }: PlanContext,
+  current: CurrentAddress | undefined,
+  { pools }: AddressRequest,
+): ActivePool | undefined {
+  if (current?.mac === undefined || pools?.includes(poolNameOf(current)) === false) return undefined;
+  return findDhcpPool(allocations, poolNameOf(current));
+}
+
+/**
+ * The first DHCP pool in which the Service may ask for a lease, unless `rival`, which has a free address, comes before
+ * it. Whether the server replies plays no part, so that a slow server does not change which pool a Service gets.
+ */
+export function chooseDhcpPool(
+  context: PlanContext,
+  service: Service,
+  { pools }: AddressRequest,
+  rival: ActivePool | undefined,
+): ActivePool | undefined {
+  const { dhcpPools, indexByName } = context.allocations.allocator;
+  const rank = ({ name }: ActivePool) => pools?.indexOf(name) ?? indexByName.get(name) ?? 0;
+  return dhcpPools
+    .filter((pool) => (pools?.includes(pool.name) ?? pool.autoAssign) && (!rival || rank(pool) < rank(rival)))
+    .sort((left, right) => rank(left) - rank(right))
+    .find((pool) => leaseRuleProblem(context, service, pool) === undefined);
+}
+
+/** The address of the Service's lease in this pool, or why there is none yet. */
+export function allocateLease(
+  context: PlanContext,
+  service: Service,
+  pool: ActivePool,
+  request: AddressRequest,
+): LeaseResult {
+  const { allocations } = context;
+  const mac = macOfService(context, pool, service.meta) ?? "";
+  const need = { mac, pool: pool.name };
+  const { vip } = listLeases(allocations).get(mac) ?? {};
+  const isOwn = vip?.services.some(({ uid }) => uid === service.meta.uid) === true;
+  const problem = isOwn ? undefined : leaseRuleProblem(context, service, pool);
+  if (problem !== undefined) return { problem };
+  // A predecessor of the same name is about to be removed from the VirtualIP.
+  const isShared = vip?.services.some((entry) => serviceKey(entry) !== serviceKey(service.meta)) === true;
+  const refusal = vip && isShared && !isOwn && joinRefusal(context, service, request.sharingKey, vip, [pool.name]);
+  if (refusal) {
+    const message = `${vip.address} is the DHCP lease for sharing key "${request.sharingKey}", but ${refusal}`;
+    return { problem: { reason: "SharingConflict", message } };
+  }
+  const ip = boundAddress(allocations, mac);
+  const reason = ip && declineReason(allocations, need, ip);
+  if (ip !== undefined && reason !== undefined) {
+    const message = `The DHCP server leased ${formatIp(ip)} to MAC ${mac}, but that address is ${reason}. Berth declines it and asks for another`;
+    return { need, problem: { reason: "LeaseRefused", message } };
+  }
+  const address = ip && takeAddress(allocations, service, pool, mac, ip);
+  return address === undefined ? { need, problem: explainWait(allocations, need) } : { ...address, need };
+}
+
+/** `ip` must have no `declineReason`. Returns undefined while its VirtualIP is being created or deleted. */
+function takeAddress(
+  allocations: Allocations,
+  service: Service,
+  pool: ActivePool,
+  mac: string,
+  ip: Ip,
+): CurrentAddress | undefined {
+  const owner = ownerOf(allocations, ip);
+  if (owner.type === "nobody") return { type: "create", ip, pool, mac };
+  if (owner.type === "claim") return { type: "create", ip, pool, mac, inUseBefore: true };
+  if (owner.type === "creating" || owner.vip.meta.deletionTimestamp !== undefined) return undefined;
+  const type = owner.vip.services.some(({ uid }) => uid === service.meta.uid) ? "keep" : "join";
+  // After a reservation, the server can lease an address that the Service had from another pool or under another MAC.
+  return { type, ip, mac, vip: { ...owner.vip, pool: pool.name, dhcp: { ...owner.vip.dhcp, mac } } };
+}
+
+function explainWait({ dhcp }: Allocations, { mac, pool }: LeaseNeed): Problem {
+  const report = dhcp.reports.get(mac);
+  if (report === undefined || report.state === "Bound") {
+    const message = `Waiting for a DHCP lease for MAC ${mac}. If this lasts, no speaker runs the DHCP client: check that a node that IPPool "${pool}" selects has an up-to-date speaker, and a default route or an interface in spec.l2.interfaces`;
+    return { reason: "WaitingForLease", message };
+  }
+  const client = `MAC ${mac} on interface ${report.interface} of node ${report.node}`;
+  if (report.state === "Refused")
+    return { reason: "LeaseRefused", message: `No DHCP lease for ${client}: ${report.detail ?? "it was refused"}` };
+  const message = `No DHCP server has offered an address to ${client}. Check that the server runs and has free addresses, and that DHCP snooping on the switch does not verify MAC addresses`;
+  return { reason: "NoDHCPOffer", message };
+}
