@@ -4,7 +4,7 @@ import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { conditionJson, type DesiredCondition, stampCondition, withCondition } from "../../lib/model/conditions.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import type { IPPool } from "../../lib/model/ip-pool.ts";
+import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
 import {
   API_VERSION,
   FIELD_MANAGER,
@@ -51,6 +51,10 @@ export async function readService(
 /** Returns undefined on 404. */
 export async function readVip(api: KubeApi, name: string): Promise<VirtualIP | undefined> {
   return parseIfPresent(await ignoreNotFound(api.get(vipPath(name))), parseVirtualIP);
+}
+
+export async function readPool(api: KubeApi, name: string): Promise<IPPool | undefined> {
+  return parseIfPresent(await ignoreNotFound(api.get(apiPath(API_VERSION, "ippools", { name }))), parseIPPool);
 }
 
 /** Rejects with "conflict" if the name, and so the address, is taken. */

@@ -10,7 +10,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import { assertNever, BerthError } from "../../lib/runtime/errors.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Observation } from "../cluster/cluster-state.ts";
-import { createVip, deleteVip, readService, readVip, updateVip, writeService } from "../cluster/writes.ts";
+import { createVip, deleteVip, readPool, readService, readVip, updateVip, writeService } from "../cluster/writes.ts";
 import { serviceWarning, type Warning } from "../events/warning.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import type { Effect, ObjectVersion } from "../ipam/assignment/effects.ts";
@@ -85,6 +85,8 @@ async function executeEffect(
       });
     case "confirm-service":
       return confirmService(deps, key, current);
+    case "confirm-prefix":
+      return (await readPool(api, effect.pool))?.status.ipv6Prefix === effect.prefix ? "done" : "replan";
     case "write-service": {
       if (current === undefined) throw new BerthError("internal", `cannot update Service ${key}: not found`);
       const target = current;

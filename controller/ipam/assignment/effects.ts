@@ -40,6 +40,8 @@ export type Effect =
    * snapshot. If the snapshot has no such Service, the read must find none either.
    */
   | { readonly type: "confirm-service" }
+  /** Reads the IPPool likewise, and ends the reconcile unless its `status.ipv6Prefix` is `prefix`. */
+  | { readonly type: "confirm-prefix"; readonly pool: string; readonly prefix: string }
   /** Emits a Warning event on the Service. */
   | { readonly type: "warn"; readonly reason: string; readonly message: string };
 

@@ -39,7 +39,7 @@ import {
 import { hostnameNotices, leaseNeedsOf, leaseWaitNotice, leaseWarnings } from "./dhcp-effects.ts";
 import type { Effect, Plan, ReconcileOutcome, ServiceWrite } from "./effects.ts";
 import { decideFamilies, keepCurrentAddresses } from "./families.ts";
-import { prefixChangeWarnings } from "./prefix-change.ts";
+import { planPrefixChange } from "./prefix-change.ts";
 import { resolveSuffix } from "./suffix-request.ts";
 import {
   externalIpNotices,
@@ -148,10 +148,12 @@ function planDecisions(
   ];
   const isProblem = condition.reason !== "Assigned" && leaseWaitNotice(decisions) === undefined;
   const warn = isProblem && !isConditionUpToDate(withoutPriorNote(service.conditions), condition);
+  const prefixChange = planPrefixChange(context, service, assigned);
   const effects: Effect[] = [
+    ...prefixChange.checks,
     ...decisions.flatMap((decision) => planVipWrite(decision, service, validRequest, context)),
     ...(write === undefined ? [] : [write]),
-    ...prefixChangeWarnings(context, service, assigned),
+    ...prefixChange.warnings,
     ...leaseWarnings(service, decisions, validRequest),
     ...(write === undefined ? withConfirmation(removals) : removals),
     ...(warn ? [{ type: "warn" as const, reason: condition.reason, message: condition.message }] : []),

@@ -7,6 +7,7 @@
  * that requests the suffix waits instead.
  */
 import { formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
+import { formatIpv6Prefix } from "../../../lib/model/ipv6-prefixes.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { claimsOn, ownerOf } from "../allocation/allocations.ts";
@@ -61,19 +62,25 @@ function requestsInFull(service: Service | undefined, address: string): boolean 
   return requestedIps(service).some((ip) => formatIp(ip) === address);
 }
 
-/** The events for a Service that is about to have the addresses `assigned`. */
-export function prefixChangeWarnings(
+/**
+ * The effects for a Service that is about to have the addresses `assigned`. `checks` precede its writes, because a new
+ * leader whose IPPool watch lags would otherwise move the Service back to the previous prefix. `warnings` follow them.
+ */
+export function planPrefixChange(
   context: PlanContext,
   service: Service,
   assigned: readonly Ip[],
-): readonly Effect[] {
-  return publishedAddresses(service).flatMap(({ ip, pool }) => {
+): { readonly checks: readonly Effect[]; readonly warnings: readonly Effect[] } {
+  const [checks, warnings]: [Effect[], Effect[]] = [[], []];
+  for (const { ip, pool } of publishedAddresses(service)) {
     const successor = findSuccessor(context.allocations.allocator, ip, pool);
     const replacement = assigned.find(({ family }) => family === ip.family);
-    if (successor === undefined || replacement === undefined || sameIp(replacement, ip)) return [];
+    if (successor === undefined || replacement === undefined || sameIp(replacement, ip)) continue;
     const isUnexpected = !sameIp(replacement, successor) && !requestedIps(service).some(({ family }) => family === 6);
     const note = isUnexpected ? `. The suffix changed too, because ${formatIp(successor)} is not available` : "";
     const message = `${formatIp(ip)} was replaced by ${formatIp(replacement)}, because the IPv6 prefix of IPPool "${pool}" changed${note}`;
-    return [{ type: "warn" as const, reason: "PrefixChanged", message }];
-  });
+    checks.push({ type: "confirm-prefix", pool, prefix: formatIpv6Prefix(successor) });
+    warnings.push({ type: "warn", reason: "PrefixChanged", message });
+  }
+  return { checks, warnings };
 }

@@ -67,6 +67,7 @@ function lines(effects: readonly Effect[]): readonly string[] {
       case "delete-vip":
         return `delete ${effect.address}`;
       case "confirm-service":
+      case "confirm-prefix":
         return "confirm";
       case "warn":
         return `warn ${effect.reason}`;

@@ -39,6 +39,22 @@ describe("a change of prefix", () => {
     expect(cluster.poolCondition("lan", "Retained")).toBe("");
   });
 
+  test("is not undone by a new leader whose IPPool watch lags", async () => {
+    const cluster = await servedCluster();
+    cluster.service("dns", { ...IPV6, ...requesting("::1:53") });
+    await cluster.settle();
+    const since = cluster.api.events.length;
+    await changeTo(cluster, B);
+    const catchUp = cluster.failOverWithStalledWatch("ippools", since);
+    const expected = { web: ["10.0.0.1", `${B}1:0`], dns: [`${B}1:53`] };
+    await cluster.settle();
+    expect(addressesOf(cluster, "web", "dns")).toEqual(expected);
+    catchUp();
+    await cluster.settle();
+    expect(addressesOf(cluster, "web", "dns")).toEqual(expected);
+    expect(cluster.vips()).toHaveLength(3);
+  });
+
   test("gives no suffix of a full pool to a pending Service", async () => {
     const cluster = await servedCluster({ dynamicIPv6: { suffixes: ["::1:0"] } });
     cluster.service("any", IPV6);
