@@ -43,6 +43,7 @@ export class DhcpReconciler {
   /** Since when a lease has had no report, by VirtualIP name. Bounded by the number of VirtualIPs. */
   readonly #unreportedSinceMs = new Map<string, number>();
   readonly #poolsWithMetrics = new Set<string>();
+  #beganMs = Number.POSITIVE_INFINITY;
 
   constructor(cluster: ClusterState, deps: DhcpReconcilerDeps) {
     this.#cluster = cluster;
@@ -51,6 +52,7 @@ export class DhcpReconciler {
 
   /** Call it once the cluster state and the Services' needs are loaded. */
   begin(): void {
+    this.#beganMs = this.#deps.clock.monotonicMs();
     this.#published = { text: "", leases: new Map() };
     this.sweep();
     for (const name of this.#cluster.allocations.vips.keys()) this.onVip(name);
@@ -138,9 +140,10 @@ export class DhcpReconciler {
     const { leases, renewals, clock } = this.#deps;
     const { allocations } = this.#cluster;
     const before = allocations.dhcp.reports;
-    // To a controller that has just started, a node that has been off for days looks alive, with the leases of then.
-    const isRunning = (node: string) =>
-      clock.monotonicMs() - renewals.renewedMs(node) < LEASE_EXPIRY_MS && !renewals.isFirstSeen(node);
+    // Only a renewal that this leader has seen counts. To a controller that has just started, a node that has been off
+    // for days looks alive, and a standby's watch may have stalled before the report that the last leader acted on.
+    const trustedAfterMs = Math.max(this.#beganMs, clock.monotonicMs() - LEASE_EXPIRY_MS);
+    const isRunning = (node: string) => renewals.renewedMs(node) > trustedAfterMs && !renewals.isFirstSeen(node);
     const reports = combineReports(leases.list().filter((lease) => lease.dhcpReportsJson && isRunning(lease.node)));
     allocations.dhcp.reports = reports;
     const changed = [...listLeases(allocations).values()].filter(

@@ -47,7 +47,7 @@ function storedLease({ vip }: ListedLease, report: NodeDhcpReport | undefined): 
   return { address: vip.address, server: vip.dhcp.server, seconds };
 }
 
-/** The oldest Service that has a valid annotation names the lease, so that a newcomer cannot rename it. */
+/** The oldest Service that has a valid annotation names the lease, so that a newcomer cannot replace that name. */
 function hostnameOf({ allocations, serviceOf }: PlanContext, { pool, vip, users }: ListedLease): string {
   const sortKey = ({ meta }: Service) => `${meta.creationTimestamp} ${serviceKey(meta)}`;
   const services = [...users].flatMap((key) => serviceOf?.(key) ?? []);

@@ -40,7 +40,7 @@ export function findOwningPool(all: readonly IPPool[], address: string): IPPool 
 
 function hasAddress(pool: IPPool, address: string): boolean {
   const isBuggy = pool.avoidBuggyIPs && /^\d+\.\d+\.\d+\.(0|255)$/.test(address);
-  const ranges = pool.dynamicIPv6 === undefined ? pool.addresses : pool.status.addresses.split(",");
+  const ranges = (pool.dynamicIPv6 ?? pool.dhcp) === undefined ? pool.addresses : pool.status.addresses.split(",");
   return !isBuggy && isIn(ranges, address) && !isIn(pool.excluded, address);
 }
 

@@ -13,12 +13,12 @@ import type { PlanContext } from "../context.ts";
 import type { ActivePool } from "../pools/pools.ts";
 import { boundAddress, declineReason, findDhcpPool, leaseRuleProblem, macOfService } from "../rules/dhcp-rules.ts";
 import { resolvePool } from "../rules/pool-source.ts";
-import type { AddressRequest } from "../rules/requests.ts";
-import { joinRefusal } from "../rules/sharing.ts";
+import { type AddressRequest, sharingKeyOf } from "../rules/requests.ts";
+import { joinRefusal, shareRefusal } from "../rules/sharing.ts";
 import type { Problem } from "./problems.ts";
 import { type CurrentAddress, poolNameOf } from "./service-address.ts";
 
-export type LeaseResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
+type LeaseResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
 
 /** Sets `mac` if the address is leased, and returns the server's new address instead if the Service can move to it. */
 export function followLease(context: PlanContext, service: Service, current: CurrentAddress): CurrentAddress {
@@ -29,7 +29,7 @@ export function followLease(context: PlanContext, service: Service, current: Cur
   const ip = boundAddress(allocations, lease.mac);
   const stays = ip === undefined || sameIp(ip, current.ip) || explainStay(allocations, lease, current.ip, ip);
   const predecessor = current.type === "create" ? undefined : current.vip;
-  const next = stays ? undefined : takeAddress(allocations, service, pool, lease.mac, ip);
+  const next = stays ? undefined : takeAddress(context, service, pool, lease.mac, ip);
   return next?.type === "create" ? { ...next, predecessor } : (next ?? { ...current, mac: lease.mac });
 }
 
@@ -120,23 +120,32 @@ export function allocateLease(
     const message = `The DHCP server leased ${formatIp(ip)} to MAC ${mac}, but that address is ${reason}. Berth declines it and asks for another`;
     return { need, problem: { reason: "LeaseRefused", message } };
   }
-  const address = ip && takeAddress(allocations, service, pool, mac, ip);
+  const address = ip && takeAddress(context, service, pool, mac, ip);
   return address === undefined ? { need, problem: explainWait(allocations, need) } : { ...address, need };
 }
 
-/** `ip` must have no `declineReason`. Returns undefined while its VirtualIP is being created or deleted. */
+/**
+ * `ip` must have no `declineReason`. Returns undefined while its VirtualIP is being created or deleted, or belongs to a
+ * Service with the same MAC that this one cannot join.
+ */
 function takeAddress(
-  allocations: Allocations,
+  context: PlanContext,
   service: Service,
   pool: ActivePool,
   mac: string,
   ip: Ip,
 ): CurrentAddress | undefined {
-  const owner = ownerOf(allocations, ip);
+  const owner = ownerOf(context.allocations, ip);
+  const claimants = claimsOn(context.allocations, ip).map(({ uid }) => uid);
+  const listed = owner.type === "vip" ? owner.vip.services.map(({ uid }) => uid) : [];
+  if (![...claimants, ...listed].includes(service.meta.uid)) {
+    const refusal = owner.type === "vip" && shareRefusal(context, service, sharingKeyOf(service) ?? "", owner.vip);
+    if (refusal || claimants.some((uid) => !listed.includes(uid))) return undefined;
+  }
   if (owner.type === "nobody") return { type: "create", ip, pool, mac };
   if (owner.type === "claim") return { type: "create", ip, pool, mac, inUseBefore: true };
   if (owner.type === "creating" || owner.vip.meta.deletionTimestamp !== undefined) return undefined;
-  const type = owner.vip.services.some(({ uid }) => uid === service.meta.uid) ? "keep" : "join";
+  const type = listed.includes(service.meta.uid) ? "keep" : "join";
   // After a reservation, the server can lease an address that the Service had from another pool or under another MAC.
   return { type, ip, mac, vip: { ...owner.vip, pool: pool.name, dhcp: { ...owner.vip.dhcp, mac } } };
 }
@@ -148,8 +157,11 @@ function explainWait({ dhcp }: Allocations, { mac, pool }: LeaseNeed): Problem {
     return { reason: "WaitingForLease", message };
   }
   const client = `MAC ${mac} on interface ${report.interface} of node ${report.node}`;
-  if (report.state === "Refused")
-    return { reason: "LeaseRefused", message: `No DHCP lease for ${client}: ${report.detail ?? "it was refused"}` };
+  if (report.state === "Refused") {
+    // The server's text must not end the message, where it could pass for the note about prior addresses.
+    const message = `No DHCP lease for ${client}: ${report.detail ?? "it was refused"}. Check the server's log`;
+    return { reason: "LeaseRefused", message };
+  }
   const message = `No DHCP server has offered an address to ${client}. Check that the server runs and has free addresses, and that DHCP snooping on the switch does not verify MAC addresses`;
   return { reason: "NoDHCPOffer", message };
 }

@@ -103,7 +103,7 @@ export function describeConflict(decision: ConflictDecision | undefined, vip: Vi
     case "quarantine":
       return `${vip.address} is in use by a host with MAC ${mac} and is not announced. Change the address of that host or of the Service`;
     case "in-use":
-      return `${vip.address} is in use by a host with MAC ${mac}${(vip.holder?.node ?? "") === "" ? " and is not announced" : " as well"}. Change that host's address, or ${howToRenumber(vip, "annotate the Service with berth.dev/renumber")}`;
+      return `${vip.address} is in use by a host with MAC ${mac}${(vip.holder?.node ?? "") === "" ? " and is not announced" : " as well"}. Change that host's address, or ${howToRenumber(vip)}`;
     case "too-many":
       return `${vip.address} is in use by a host with MAC ${mac}, and IPPool "${vip.pool}" has reached its limit of quarantined addresses. Check that its range is unused`;
     case "proxy-arp":
@@ -111,8 +111,10 @@ export function describeConflict(decision: ConflictDecision | undefined, vip: Vi
   }
 }
 
-function howToRenumber({ dhcp }: VirtualIP, unlessLeased: string): string {
-  return dhcp === undefined ? unlessLeased : `reserve another address for MAC ${dhcp.mac} on the DHCP server`;
+function howToRenumber({ dhcp }: VirtualIP): string {
+  return dhcp === undefined
+    ? "annotate the Service with berth.dev/renumber"
+    : `reserve another address for MAC ${dhcp.mac} on the DHCP server`;
 }
 
 /** The first quarantine lasts ten minutes and each further one twice as long, up to a day. */

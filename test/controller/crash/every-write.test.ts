@@ -8,6 +8,7 @@ import { parseService } from "../../../lib/model/service.ts";
 import { type VirtualIP, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { must } from "../../objects.ts";
 import { IS_FULL } from "../../scale.ts";
+import { DhcpCluster } from "../scenarios/dhcp/dhcp-cluster.ts";
 import { B, type LanCluster, servedCluster } from "../scenarios/dynamic-ipv6/lan-cluster.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 import { findVipErrors } from "../vip-oracle.ts";
@@ -156,6 +157,29 @@ const PREFIX_CHANGE: Scenario<LanCluster> = {
   ],
 };
 
+const DHCP: Scenario<DhcpCluster> = {
+  name: "DHCP leases are assigned, changed, released and made static",
+  async setUp() {
+    const cluster = new DhcpCluster();
+    cluster.dhcpPool("lan", { dhcp: { clusterName: "home" } });
+    await cluster.settle();
+    cluster.written = 0;
+    return cluster;
+  },
+  steps: [
+    (cluster) => cluster.service("web", { annotations: KEY }),
+    (cluster) => cluster.service("sharer", { annotations: KEY, ports: [81] }),
+    (cluster) => cluster.leases.set(cluster.macOf("10.0.0.100"), "10.0.0.50"),
+    (cluster) => cluster.annotate("sharer", { "berth.dev/sharing-key": null }),
+    (cluster) => cluster.deleteVip("10.0.0.50"),
+    (cluster) => cluster.delete("sharer"),
+    (cluster) => {
+      expect([cluster.released, cluster.declined]).toEqual([["10.0.0.101"], []]);
+      cluster.editPool("lan", { dhcp: null, addresses: ["10.0.0.50"] });
+    },
+  ],
+};
+
 interface ScenarioResult {
   /** The state that must match, without versions, timestamps and the uids of recreated VirtualIPs. */
   readonly end: unknown;
@@ -229,14 +253,15 @@ function invariantsOf(cluster: TestCluster): unknown {
 const FAULTS = [...STOP_FAULTS, ...FAILOVER_FAULTS, ...CONFLICT_FAULTS, ...CONNECTION_FAULTS, ...ETCD_RESTORE_FAULTS];
 /**
  * `make check` runs every third scenario and injects at every ninth write, with a different offset per fault. Stops are
- * injected at every write, and are its only faults for PREFIX_CHANGE.
+ * injected at every write, and are its only faults for LAN_SCENARIOS.
  */
 const STRIDE = IS_FULL ? 1 : 9;
 
 const SELECTED = IS_FULL ? SCENARIOS : SCENARIOS.filter((_, index) => index % 3 === 0);
+const LAN_SCENARIOS: readonly Scenario[] = [PREFIX_CHANGE, DHCP];
 
-describe.each<Scenario>([...SELECTED, PREFIX_CHANGE])("$name", (scenario) => {
-  test.each(scenario === PREFIX_CHANGE && !IS_FULL ? STOP_FAULTS : FAULTS)(
+describe.each<Scenario>([...SELECTED, ...LAN_SCENARIOS])("$name", (scenario) => {
+  test.each(LAN_SCENARIOS.includes(scenario) && !IS_FULL ? STOP_FAULTS : FAULTS)(
     "recovers from a fault at any write: $name",
     async (fault) => {
       const baseline = await runWithoutFault(scenario);

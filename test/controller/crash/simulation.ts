@@ -59,6 +59,8 @@ export class ControllerProcess {
   /** Called as each call is sent. The plan behind a call is no older than the calls before it. */
   onCall: ((verb: string, path: string, body: Json | undefined) => void) | undefined;
   leader = true;
+  /** How often the controller has asked for an early renewal of its Lease. */
+  publishCount = 0;
   dead = false;
   readonly #api: MemoryApi;
   readonly #now: () => number;
@@ -104,6 +106,7 @@ export class ControllerProcess {
       addToQueue: (key) => this.#queue.add(key, now()),
       clock: { monotonicMs: now, wallMs: () => WALL_START_MS + now() },
       holdsLease: () => this.leader && !this.dead,
+      publishAnnotations: () => this.publishCount++,
       warn,
       log,
       classLess,

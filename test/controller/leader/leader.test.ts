@@ -24,6 +24,7 @@ const refused = (request: number): LeaderInput => ({ type: "refused", request, r
 const failed = (request: number): LeaderInput => ({ type: "failed", request });
 const start: At = [0, { type: "start" }];
 const tick: LeaderInput = { type: "tick" };
+const renewSoon: LeaderInput = { type: "renew-soon" };
 
 function line(effect: LeaderEffect): string {
   if (effect.type === "request") return effect.call.type;
@@ -44,6 +45,17 @@ const follower: readonly At[] = [start, [10, answered(1, lease("5", "you/1"))]];
 
 const rows: readonly [name: string, before: readonly At[], last: At, effects: readonly string[]][] = [
   ["reads the Lease first", [], start, ["read"]],
+  ["renews early on request", leading, [500, renewSoon], ["renew"]],
+  ["leaves a pause before an early renewal", leading, [100, renewSoon], []],
+  ["renews early after that pause", [...leading, [100, renewSoon]], [220, tick], ["renew"]],
+  ["renews early only once", [...leading, [500, renewSoon], [510, answered(3, lease("6", "me/1"))]], [900, tick], []],
+  [
+    "renews early again if the request came while a renewal was in flight",
+    [...leading, [500, renewSoon], [505, renewSoon], [510, answered(3, lease("6", "me/1"))]],
+    [710, tick],
+    ["renew"],
+  ],
+  ["sends nothing early as a standby", follower, [500, renewSoon], []],
   [
     "creates the Lease immediately if the first read finds none",
     [start],
