@@ -7,6 +7,7 @@ import { nextAnycastAddress } from "../../controller/ipam/pools/pool-config.ts";
 import type { ReservedAddress } from "../../controller/ipam/pools/reserved-addresses.ts";
 import { compareIps, formatIp, type Ip } from "../../lib/address/ip.ts";
 import type { IpRange } from "../../lib/address/range.ts";
+import type { Service } from "../../lib/model/service.ts";
 import { shellQuote } from "../output/text.ts";
 import type { PeerDraft } from "./bgp/peer-fields.ts";
 import { importPeers, type PeerObject } from "./bgp/peers.ts";
@@ -36,6 +37,7 @@ import {
 } from "./pools/pools.ts";
 import { ciliumMatchers, ciliumServiceRules, readCiliumPools } from "./products/cilium.ts";
 import { kubeVipMatchers, kubeVipServiceRules, readKubeVipPools, readKubeVipUse } from "./products/kube-vip.ts";
+import { planKubeVipDhcp } from "./products/kube-vip-dhcp.ts";
 import {
   findKubeVipSpeakers,
   readControlPlaneAddresses,
@@ -47,7 +49,7 @@ import { metallbServiceRules } from "./products/metallb-services.ts";
 import { openelbMatchers, openelbServiceRules, readOpenelbPools, readOpenelbUse } from "./products/openelb.ts";
 import { readOpenelbPeers } from "./products/openelb-bgp.ts";
 import { findPurelbSpeakers, purelbMatchers, purelbServiceRules, readPurelbPools } from "./products/purelb.ts";
-import type { ServiceRules } from "./services/migration.ts";
+import type { DhcpPlan, ServiceRules } from "./services/migration.ts";
 import { noteRecordedUse, type RecordedUse } from "./services/recorded-use.ts";
 import { migrateServices, parseUniqueServices, type ServicePatch } from "./services/services.ts";
 import { formatImportYaml } from "./write.ts";
@@ -80,6 +82,13 @@ interface ProductImporter {
   readonly serviceRules: ServiceRules;
   /** Reads the product's pools under their original names. `namePools` later adds a valid IPPool name to each. */
   readonly readPools: (report: Report, found: FoundConfig) => readonly PoolDraft[];
+  /** Converts the Services that use DHCP, given the result of `readPools`. Absent if the product has no DHCP. */
+  readonly planDhcp?: (
+    report: Report,
+    found: FoundConfig,
+    services: readonly Service[],
+    pools: readonly PoolDraft[],
+  ) => DhcpPlan;
   /** Reads the product's BGP peers. Absent if the import does not convert its BGP settings. */
   readonly readPeers?: (report: Report, found: FoundConfig) => readonly PeerDraft[];
   /** Reads how the product announces addresses that are in none of its pools. The default is layer 2. */
@@ -123,6 +132,7 @@ const IMPORTERS: Readonly<Record<Product, ProductImporter>> = {
     matchers: kubeVipMatchers,
     serviceRules: kubeVipServiceRules,
     readPools: readKubeVipPools,
+    planDhcp: planKubeVipDhcp,
     readPeers: readKubeVipPeers,
     readAnnouncement: readKubeVipAnnouncement,
     findSpeakers: findKubeVipSpeakers,
@@ -153,7 +163,10 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const cluster = readClusterFacts(found.clusterObjects, services);
   const speakerNodes = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
   const announcement = importer.readAnnouncement?.(found) ?? {};
-  const named = namePools(report, readPools(report, found));
+  const drafts = readPools(report, found);
+  const served = services.filter((service) => service.type === "LoadBalancer" && !serviceRules.isIgnored?.(service));
+  const dhcp = importer.planDhcp?.(report, found, served, drafts);
+  const named = namePools(report, dhcp?.pools ?? drafts);
   const peers = importPeers(
     report,
     (to) => importer.readPeers?.(to, found) ?? [],
@@ -170,6 +183,8 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
     findOwner,
     reserved: new Map(reserved.map(({ ip, description }) => [formatIp(ip), description])),
     hasNodes: cluster.nodeAddresses.length > 0,
+    dhcp: dhcp?.migrations ?? new Map(),
+    unpooledPoolName: uniqueValidName(UNPOOLED_POOL_NAME, new Set(pools.map(({ newName }) => newName))),
   });
   noteRecordedUse(report, importer.readRecordedUse?.(found) ?? [], services, pools, findOwner);
   const extraPools = createPoolsForUnpooled(report, plan.unpooledAddresses, pools, cluster, announcement).map(finish);

@@ -14,6 +14,8 @@ export interface PoolDraft {
   readonly at: InputLocation;
   readonly name: string;
   readonly ranges: readonly ParsedRange[];
+  /** Set if the pool leases its IPv4 addresses. It then has neither IPv4 ranges nor `bgp`. */
+  readonly dhcp?: { readonly maxLeases?: number } | undefined;
   /** Addresses within the ranges that are permanently used by something else. */
   readonly excluded?: readonly Ip[] | undefined;
   readonly autoAssign: boolean;
@@ -145,7 +147,8 @@ function buildSpec({ ranges, excluded = [], autoAssign, avoidBuggyIPs, priority,
   const { namespaces = [] } = rest;
   const l2 = fields(rest.l2 && l2RulesJson(rest.l2));
   return {
-    addresses: ranges.map(({ text }) => text),
+    ...(rest.dhcp && ranges.length === 0 ? {} : { addresses: ranges.map(({ text }) => text) }),
+    ...(rest.dhcp && { dhcp: rest.dhcp }),
     ...(excluded.length === 0 ? {} : { excluded: excluded.map(formatHostCidr) }),
     ...(autoAssign ? {} : { autoAssign }),
     ...(avoidBuggyIPs ? { avoidBuggyIPs } : {}),

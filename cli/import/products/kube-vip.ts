@@ -81,8 +81,7 @@ export function readKubeVipPools(report: Report, found: FoundConfig): readonly P
     .map((draft) => ({
       ...draft,
       excluded: controlPlane.filter((ip) => draft.ranges.some(({ range }) => rangeContains(range, ip))),
-      l2: l2 && (draft.l2 ?? l2),
-      bgp,
+      ...(draft.dhcp ? { l2: draft.l2 ?? l2 } : { l2: l2 && (draft.l2 ?? l2), bgp }),
     }));
 }
 
@@ -90,6 +89,7 @@ export function readKubeVipUse({ settings }: FoundConfig): readonly RecordedUse[
   return settings.flatMap(({ raw, at }) =>
     readList(fields(parseJson(readString(raw[SERVICES_KEY]) ?? ""))["services"])
       .map(readStringMap)
+      .filter(({ vip = "" }) => !DHCP_ADDRESS.test(vip))
       .map(({ vip = "", serviceName = "unnamed Service" }) => ({
         source: at.object || at.file,
         address: vip,
@@ -131,13 +131,19 @@ function readPool(settings: FieldReader, key: string): PoolDraft | undefined {
     .split(",")
     .map((part) => part.trim());
   const ranges = parts.filter((part) => part !== "" && !DHCP_ADDRESS.test(part));
-  if (ranges.length < parts.length && parts.some((part) => DHCP_ADDRESS.test(part))) {
-    const text = `${key} uses DHCP, which Berth does not support. Create an IPPool with addresses outside the DHCP server's range`;
-    settings.note(text);
-    if (ranges.length === 0) return undefined;
+  const unspecified = parts.filter((part) => DHCP_ADDRESS.test(part));
+  // The cloud provider uses DHCP only if the key has no other IPv4 range.
+  const usesDhcp = unspecified.some((part) => !part.includes(":")) && ranges.every((part) => part.includes(":"));
+  for (const part of unspecified.filter((candidate) => !usesDhcp || candidate.includes(":"))) {
+    const reason = part.includes(":")
+      ? "Berth does not support DHCPv6. Use IPv6 addresses outside the server's range, or spec.dynamicIPv6"
+      : "an IPPool has either IPv4 addresses or spec.dhcp. To use DHCP too, create a second IPPool";
+    settings.note(`${part} in ${key} was not imported: ${reason}`);
   }
+  const hasNoRanges = unspecified.length > 0 && ranges.length === 0;
+  if (hasNoRanges && !usesDhcp) return undefined;
   const skipsEnds = settings.isTrue("skip-end-ips-in-cidr");
-  const found = readRange(pool, settings.location(key), ranges.join(","));
+  const found = hasNoRanges ? [] : readRange(pool, settings.location(key), ranges.join(","));
   if (!isGlobal)
     pool.note("When this pool is full, Services in its namespace get addresses from the unrestricted pools");
   const ends = found
@@ -152,6 +158,7 @@ function readPool(settings: FieldReader, key: string): PoolDraft | undefined {
     at: settings.location(key),
     name: namespace,
     ranges: skipsEnds ? found.map(withoutFirstAndLast) : found,
+    dhcp: usesDhcp ? {} : undefined,
     autoAssign: true,
     // kube-vip's cloud provider never allocates addresses that end in .0 or .255.
     avoidBuggyIPs: found.some(containsBuggyIp),

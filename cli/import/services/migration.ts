@@ -4,13 +4,13 @@ import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/ad
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { addNote, type Report } from "../input/report.ts";
 import type { FindOwner } from "../pools/checks.ts";
-import type { NamedPool } from "../pools/pools.ts";
+import type { NamedPool, PoolDraft } from "../pools/pools.ts";
 
 /** What a Service requests through those annotations of the other load balancer that Berth does not read. */
 export interface ServiceRequests {
   /**
    * The requested addresses, as a list in one string. If it contains 0.0.0.0 or ::, the import requests the addresses
-   * that the Service already has.
+   * that the Service can keep.
    */
   readonly ips?: string | undefined;
   readonly pool?: string | undefined;
@@ -45,6 +45,21 @@ export interface ServiceRules {
   readonly annotations: { readonly all: RegExp; readonly known: RegExp };
 }
 
+/** How a Service that gets its IPv4 address by DHCP is converted. It cannot keep that address. */
+export interface DhcpMigration {
+  /** The original name of the pool with `dhcp`. */
+  readonly pool: string;
+  readonly annotations: AnnotationPatch;
+  /** Matches the product's annotations that need no note on such a Service. */
+  readonly known: RegExp;
+}
+
+export interface DhcpPlan {
+  /** All pools, with or without `dhcp`. */
+  readonly pools: readonly PoolDraft[];
+  readonly migrations: ReadonlyMap<Service, DhcpMigration>;
+}
+
 /** What the migration of every Service depends on. */
 export interface MigrationContext {
   readonly serviceRules: ServiceRules;
@@ -54,6 +69,9 @@ export interface MigrationContext {
   readonly reserved: ReadonlyMap<string, string>;
   /** Whether the input contains the Nodes. If so, `reserved` has their addresses. */
   readonly hasNodes: boolean;
+  readonly dhcp: DhcpPlan["migrations"];
+  /** The name of the pool for the addresses that `findOwner` does not know. */
+  readonly unpooledPoolName: string;
 }
 
 /** New annotation values by name. Null removes the annotation. */
@@ -69,6 +87,7 @@ export interface ServiceMigration {
   readonly lostAddresses: Ip[];
   /** The value for the berth.dev/sharing-key annotation. */
   sharingKey: string | undefined;
+  readonly dhcp: DhcpMigration | undefined;
 }
 
 /**
@@ -86,11 +105,9 @@ export function statusAddresses({ ingress }: Service): readonly Ip[] {
   });
 }
 
-export function planMigration(
-  report: Report,
-  service: Service,
-  { serviceRules, reserved }: MigrationContext,
-): ServiceMigration {
+export function planMigration(report: Report, service: Service, context: MigrationContext): ServiceMigration {
+  const { serviceRules, reserved } = context;
+  const dhcp = context.dhcp.get(service);
   const noteSubject = describeService(service);
   const migration: ServiceMigration = {
     service,
@@ -98,9 +115,11 @@ export function planMigration(
     keptAddresses: [],
     lostAddresses: [],
     sharingKey: serviceRules.readRequests(service).sharingKey,
+    dhcp,
   };
   const families = new Set<Family>();
   for (const ip of statusAddresses(service)) {
+    if (dhcp !== undefined && ip.family === 4) continue;
     if (isSubnetRouterAnycast(ip)) {
       markAddressLost(report, migration, ip, "the first address of a /64 is reserved for routers");
     } else if (reserved.has(formatIp(ip))) {
@@ -114,7 +133,9 @@ export function planMigration(
     }
   }
   const { all, known } = serviceRules.annotations;
-  const unsupported = Object.keys(service.meta.annotations).filter((name) => all.test(name) && !known.test(name));
+  const unsupported = Object.keys(service.meta.annotations).filter(
+    (name) => all.test(name) && !known.test(name) && !dhcp?.known.test(name),
+  );
   for (const [remedy, names] of Map.groupBy(unsupported, remedyForAnnotation))
     addNote(report, noteSubject, `Berth does not support the annotation ${names.join(", ")}. ${remedy}`);
   return migration;

@@ -74,6 +74,21 @@ export function convertPoolRequest(
   return {};
 }
 
+/** Requests the pool with `dhcp`, and after it the pool of the Service's IPv6 address if that is another one. */
+export function convertDhcpRequest(
+  { service, keptAddresses, dhcp }: ServiceMigration,
+  { pools, serviceRules, findOwner, unpooledPoolName }: MigrationContext,
+): AnnotationPatch {
+  if (dhcp === undefined) return {};
+  const requested = parseAddresses(serviceRules.readRequests(service).ips ?? "");
+  const ipv6Pools =
+    keptAddresses.length > 0
+      ? keptAddresses.map((ip) => findOwner(ip)?.newName ?? unpooledPoolName)
+      : (requested.ok ? requested.value : []).flatMap((ip) => findOwner(ip)?.newName ?? []);
+  const dhcpPool = pools.find(({ name }) => name === dhcp.pool)?.newName ?? dhcp.pool;
+  return { [POOL_ANNOTATION]: [...new Set([dhcpPool, ...ipv6Pools])].join(","), ...dhcp.annotations };
+}
+
 /**
  * Finds the requested pool. Adds a note if it was not imported, because the Service would get no address if it were
  * recreated.

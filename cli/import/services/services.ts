@@ -18,7 +18,7 @@ import {
   type ServiceMigration,
   statusAddresses,
 } from "./migration.ts";
-import { checkPatchedRequest, convertAddressRequest, convertPoolRequest } from "./requests.ts";
+import { checkPatchedRequest, convertAddressRequest, convertDhcpRequest, convertPoolRequest } from "./requests.ts";
 import { resolveSharing } from "./sharing.ts";
 
 /**
@@ -61,7 +61,7 @@ export function migrateServices(
   for (const ip of allMigrations.flatMap(({ keptAddresses }) => keptAddresses)) {
     if (context.findOwner(ip) === undefined) unpooledAddresses.set(formatIp(ip), ip);
   }
-  const migrations = allMigrations.filter((migration) => hasSupportedClass(report, migration));
+  const migrations = allMigrations.filter((migration) => hasSupportedClass(report, migration, context));
   const sharedAcrossNamespaces = resolveSharing(report, migrations, context.serviceRules);
   const patches = migrations.flatMap((migration) => buildPatch(report, migration, context) ?? []);
   return { patches, unpooledAddresses: [...unpooledAddresses.values()], sharedAcrossNamespaces };
@@ -74,7 +74,7 @@ export function migrateServices(
 function isManagedByProduct(
   report: Report,
   service: Service,
-  { serviceRules, findOwner, reserved, hasNodes }: MigrationContext,
+  { serviceRules, findOwner, reserved, hasNodes, dhcp }: MigrationContext,
 ): boolean {
   const hasClass = service.loadBalancerClass !== undefined;
   const noteSubject = describeService(service);
@@ -91,7 +91,7 @@ function isManagedByProduct(
   const current = statusAddresses(service);
   // No IPPool owns the first address of a /64, although other load balancers assign it.
   const isFromPool = (ip: Ip) => findOwner(ip) !== undefined || isSubnetRouterAnycast(ip);
-  if (serviceRules.isManaged(service) || current.some(isFromPool)) return true;
+  if (serviceRules.isManaged(service) || dhcp.has(service) || current.some(isFromPool)) return true;
   if (!hasClass && current.length > 0) {
     const ips = current.map(formatIp).join(", ");
     const owner = current.map((ip) => reserved.get(formatIp(ip))).find((description) => description !== undefined);
@@ -134,12 +134,15 @@ export function parseUniqueServices(report: Report, found: readonly FoundObject[
  * Whether Berth can manage the Service without it being recreated. Kubernetes does not allow loadBalancerClass to be
  * edited.
  */
-function hasSupportedClass(report: Report, { noteSubject, service, keptAddresses }: ServiceMigration): boolean {
+function hasSupportedClass(report: Report, migration: ServiceMigration, context: MigrationContext): boolean {
+  const { noteSubject, service, keptAddresses } = migration;
   const { loadBalancerClass } = service;
   if (loadBalancerClass === undefined || loadBalancerClass === LB_CLASS) return true;
   const ips = keptAddresses.map(formatIp).join(",");
   const kept = ips === "" ? "" : `. To keep its address, add the annotation berth.dev/ips: ${ips}`;
-  const steps = `Recreate the Service, or change its type to ClusterIP and back, with class ${LB_CLASS} or no class${kept}`;
+  const forDhcp = Object.entries(convertDhcpRequest(migration, context)).map(([name, value]) => `${name}: ${value}`);
+  const leased = forDhcp.length === 0 ? "" : `. To use DHCP, annotate it with ${forDhcp.join(" and ")}`;
+  const steps = `Recreate the Service, or change its type to ClusterIP and back, with class ${LB_CLASS} or no class${kept}${leased}`;
   const text = `Berth does not handle loadBalancerClass "${loadBalancerClass}", and the class cannot be edited. ${steps}`;
   addNote(report, noteSubject, text);
   return false;
@@ -152,13 +155,14 @@ function hasSupportedClass(report: Report, { noteSubject, service, keptAddresses
  */
 function mustClearLoadBalancerIp(
   report: Report,
-  { service, noteSubject, keptAddresses, lostAddresses }: ServiceMigration,
+  { service, noteSubject, keptAddresses, lostAddresses, dhcp }: ServiceMigration,
 ): boolean {
   const parsed = parseIp(service.loadBalancerIP);
   if (!parsed.ok) return false;
   const requested = parsed.value;
   const current = keptAddresses.find(({ family }) => family === requested.family);
   if (isUnspecified(requested) || lostAddresses.some((ip) => sameIp(ip, requested))) return true;
+  if (dhcp !== undefined && requested.family === 4) return true;
   if (current === undefined || sameIp(current, requested)) return false;
   const text = `spec.loadBalancerIP requests ${formatIp(requested)}, but the Service uses ${formatIp(current)}. The patch removes the field, so that the Service keeps its current address`;
   addNote(report, noteSubject, text);
@@ -172,6 +176,7 @@ function buildPatch(report: Report, migration: ServiceMigration, context: Migrat
   const annotations: Record<string, string | null> = {
     ...convertAddressRequest(report, migration, serviceRules),
     ...convertPoolRequest(report, migration, context),
+    ...convertDhcpRequest(migration, context),
     ...(sharingKey === undefined ? {} : { [SHARING_ANNOTATION]: sharingKey }),
     ...serviceRules.fixAnnotations?.(report, migration, pools),
   };

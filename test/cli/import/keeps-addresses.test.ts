@@ -116,7 +116,7 @@ data: { range-global: 10.0.0.1-10.0.0.20, allow-share-global: "true", cidr-media
         has: ["10.0.0.5"],
       },
       "c/tv": {
-        annotations: { "kube-vip.io/loadbalancerIPs": "0.0.0.0" },
+        annotations: { "kube-vip.io/loadbalancerIPs": "0.0.0.0", "berth.dev/ips": "10.0.9.77" },
         loadBalancerIP: "0.0.0.0",
         has: ["10.0.9.77"],
       },

@@ -55,11 +55,23 @@ describe("converts each key of the cloud provider's ConfigMap to an IPPool", () 
       pools: { global: { addresses: ["10.0.0.16/28"] } },
       note: /allow-share-global: /,
     },
+    { name: "converts DHCP", data: { "cidr-global": "0.0.0.0/32" }, pools: { global: { dhcp: {} } } },
     {
-      name: "handles addresses from DHCP",
-      data: { "cidr-global": "0.0.0.0/32" },
+      name: "converts DHCP beside IPv6 addresses",
+      data: { "cidr-global": "0.0.0.0/32, fd00::10/124" },
+      pools: { global: { dhcp: {}, addresses: ["fd00::10/124"] } },
+    },
+    {
+      name: "leaves out DHCP beside IPv4 addresses",
+      data: { "cidr-global": "0.0.0.0/32,10.0.0.16/28" },
+      pools: { global: { addresses: ["10.0.0.16/28"] } },
+      note: /0\.0\.0\.0\/32 in cidr-global was not imported: an IPPool has either/,
+    },
+    {
+      name: "leaves out DHCPv6",
+      data: { "cidr-global": "::/128" },
       pools: {},
-      note: /cidr-global uses DHCP/,
+      note: /::\/128 in cidr-global was not imported: Berth does not support DHCPv6/,
     },
   ])("$name", ({ data, pools, note }) => {
     const seen = runImport("kube-vip", config(data));
@@ -273,8 +285,8 @@ describe("Services", () => {
 
   test.each([
     {
-      name: "from DHCP",
-      given: service("s", { [IPS]: "0.0.0.0" }, "10.7.0.9", { loadBalancerIP: "0.0.0.0" }),
+      name: "from DHCP, if the Service requests it from Berth",
+      given: service("s", { [IPS]: "0.0.0.0", "berth.dev/ips": "10.7.0.9" }, "10.7.0.9", { loadBalancerIP: "0.0.0.0" }),
       patch: { "berth.dev/ips": "10.7.0.9", loadBalancerIP: null },
     },
     {
