@@ -117,7 +117,7 @@ test.each([
   for (const [parent, names] of Object.entries(required)) {
     // CRDs that are too old for a pool's optional block, such as `bgp`, store no pool that uses it, so other users can
     // keep them. Likewise, only the optional nftables features need the previous holders.
-    const blocks = Object.keys(INHERITED_FIELDS).filter((name) => name !== "l2");
+    const blocks = [...Object.keys(INHERITED_FIELDS).filter((name) => name !== "l2"), "dhcp", "ipv6Prefix"];
     const isOptional = (path: string) =>
       blocks.some((name) => path.includes(`.${name}`)) || path.startsWith("status.holder.previous");
     const below = schemaPaths(schema).filter((path) => path.startsWith(`${parent}.`) && !isOptional(path));

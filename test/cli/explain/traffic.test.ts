@@ -72,7 +72,7 @@ test.each<readonly [string, Lists, RegExp]>([
     { ...web({ selector: {} }), endpointslices: [sliceWith({ ports: [{ name: "x", port: 80 }] })] },
     /→ An EndpointSlice of the Service has no port named ""/,
   ],
-  ["endpoints without a node", endpoint({}), /✓ Endpoints IPv4: ready, but not on a node/],
+  ["endpoints without a node", endpoint({}), /✓ Endpoints IPv4: ready, without a node name/],
   [
     "terminating endpoints",
     endpoint({ nodeName: "n2", conditions: { ready: false, serving: true, terminating: true } }),
