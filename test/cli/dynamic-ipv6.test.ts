@@ -1,15 +1,14 @@
 /** What `status`, `explain`, `doctor` and the status page show for a pool with `spec.dynamicIPv6`. */
 
 import { describe, expect, test } from "@jest/globals";
-import { runChecks } from "../../cli/doctor/checks.ts";
-import { explainSubject } from "../../cli/explain/read.ts";
 import { renderStatus } from "../../cli/output/status.ts";
 import { NO_PREFIX_TEXT } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { buildPageState } from "../../controller/web-ui/page-state.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
 import { controller, pool, service, slice, speaker, vip } from "../objects.ts";
-import { fakeApiFor, HEALTHY_CLUSTER, type Lists, noSleep, observe } from "./fixtures.ts";
+import { fakeApiFor, HEALTHY_CLUSTER, type Lists, observe } from "./fixtures.ts";
+import { doctor, explain, status } from "./reports.ts";
 
 const PREFIX = "2001:db8:a::/64";
 const ADDRESS = "2001:db8:a::1:53";
@@ -76,25 +75,6 @@ const EXPIRED: Lists = {
     }),
   ],
 };
-
-const status = async (lists: Lists) => buildStatus(await observe(fakeApiFor(lists)));
-
-const explain = (lists: Lists, subject: string) =>
-  explainSubject(
-    {
-      api: fakeApiFor(lists),
-      namespace: "default",
-      sleep: noSleep,
-      forward: () => Promise.reject(new Error("unused")),
-    },
-    subject,
-  );
-
-async function doctor(lists: Lists) {
-  const environment = { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true };
-  const findings = runChecks(await observe(fakeApiFor(lists)), environment);
-  return findings.filter(({ isGood, message }) => !isGood || message.includes("IPPool")).map(({ message }) => message);
-}
 
 describe("status", () => {
   test.each([
