@@ -12,6 +12,7 @@ import {
 } from "../../controller/ipam/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
+import { findDhcpCauses, findLeaseFault, findLeases, formatLeaseCount } from "../../controller/view/dhcp.ts";
 import { findPrefixState, formatSuffixes } from "../../controller/view/ipv6-prefix.ts";
 import { mergeProblems } from "../../controller/view/problems.ts";
 import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
@@ -128,6 +129,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
   return [
     ...generalFindings,
     ...poolFindings,
+    ...listRenewedLeases(snapshot),
     ...listAdvertisedPrefixes(snapshot),
     ...pools.flatMap(({ name, warnings }) => warnings.map((message) => warning(`IPPool ${name}: ${message}`))),
     ...checkBgpPeers(snapshot),
@@ -215,6 +217,19 @@ function checkExternalIps(snapshot: Snapshot): readonly Finding[] {
     );
 }
 
+/** A lease that is missing or not renewed is among the problems of `buildStatus`. */
+function listRenewedLeases(snapshot: Snapshot): readonly Finding[] {
+  const requested = new Set(findDhcpCauses(snapshot).poolByMac.values());
+  return snapshot.pools.flatMap(({ meta: { name } }) => {
+    const leases = findLeases(snapshot.context, name);
+    if (leases === undefined || leases.vips.some(findLeaseFault)) return [];
+    if (leases.vips.length === 0)
+      return requested.has(name) ? [] : skipped(`The DHCP server was not checked: no Service uses IPPool ${name}`);
+    const servers = formatList([...new Set(leases.vips.flatMap(({ dhcp }) => dhcp?.server ?? []))]);
+    return { isGood: true, message: `IPPool ${name}: ${formatLeaseCount(leases)}${servers && `, from ${servers}`}` };
+  });
+}
+
 /** A prefix that is not advertised is among the problems of `buildStatus`. */
 function listAdvertisedPrefixes({ pools, context }: Snapshot): readonly Finding[] {
   return pools.flatMap((pool) => {
@@ -237,10 +252,11 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
       return skipped(`IPPool ${name} was not checked: no speaker has reported its node's interfaces`);
     // If the prefix is not advertised, that is the cause to report, and not the nodes' lack of an address in it.
     const isPrefixMissing = findPrefixState(snapshot.context, name)?.isAdvertised === false;
-    const ranges = ([4, 6] as const)
+    const usesDhcp = findLeases(snapshot.context, name) !== undefined;
+    const ranges = (usesDhcp ? ([6] as const) : ([4, 6] as const))
       .flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })))
       .filter(({ family, first }) => !(isPrefixMissing && isInPrefix(dynamic, { family, value: first })));
-    if (isPrefixMissing && ranges.length === 0) return [];
+    if ((isPrefixMissing || usesDhcp) && ranges.length === 0) return [];
     const withoutInterface = ranges.filter(({ family, first, last }) =>
       [first, last].some(
         (value) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value }).length === 0,

@@ -7,11 +7,13 @@ import { IPS_ANNOTATION } from "../../controller/ipam/rules/requests.ts";
 import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
+import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
 import { addressPrefixLinks, outsidePrefixLink } from "./ipv6-prefix.ts";
@@ -30,10 +32,11 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   const owner = ownerOf(allocations, ip);
   const vip = owner.type === "vip" ? owner.vip : undefined;
   const links = [
-    (vip && outsidePoolOrReservedLink(snapshot, vip)) ?? poolLink(snapshot, ip),
+    (vip && outsidePoolOrReservedLink(snapshot, vip)) ?? poolLink(snapshot, ip, vip),
     controllerLink(snapshot),
     ...addressPrefixLinks(snapshot.context, ip, vip),
     usageLink(owner, snapshot.wallMs),
+    ...(vip ? leaseLinks(vip, snapshot.wallMs) : []),
   ];
   const subject = `Address ${formatIp(ip)}`;
   const isAssigned = owner.type === "vip" && owner.vip.services.length > 0;
@@ -74,8 +77,9 @@ function externalIpLinks(snapshot: Snapshot, ip: Ip, isAssigned: boolean): reado
   return [{ what, state: "broken", lines: [line], wayOut }];
 }
 
-function poolLink({ context }: Snapshot, ip: Ip): Link {
+function poolLink({ context }: Snapshot, ip: Ip, vip: VirtualIP | undefined): Link {
   const label = "Pool";
+  if (vip?.dhcp !== undefined) return { what: label, state: "ok", lines: [vip.pool] };
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined) {
     const remedy = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;

@@ -12,6 +12,7 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import type { Backends } from "../cluster/snapshot.ts";
 import { formatAge } from "../output/age.ts";
 import { ALLOCATE_ONLY } from "./bgp.ts";
+import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link, skippedLink } from "./explanation.ts";
 import { announcingHolder, describeAnnouncement } from "./holder.ts";
 import { buildExplanationWithTest } from "./next-steps.ts";
@@ -38,6 +39,7 @@ export function explainFromNamespace({ service, backends, events, vips, wallMs }
   const links = [
     specLink,
     addressLink(service, []),
+    ...vips.flatMap((vip) => leaseLinks(vip, wallMs)),
     events === undefined ? skippedLink("Events", "you need permission to list events") : eventsLink(events, wallMs),
     ...(backends === undefined
       ? [sourceRangesLink(service), skippedLink("Endpoints", "you need permission to list EndpointSlices")]

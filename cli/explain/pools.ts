@@ -12,6 +12,7 @@ import {
   POOL_ANNOTATIONS,
   requestedPoolsOf,
 } from "../../controller/ipam/rules/requests.ts";
+import { findLeases, formatLeaseCount } from "../../controller/view/dhcp.ts";
 import type { Family } from "../../lib/address/ip.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { editDistance } from "../../lib/model/text.ts";
@@ -64,7 +65,10 @@ function describeAvailability(
   if (requestedPools.length === 0 && !poolSpace.pool.autoAssign) return "must be requested by name (autoAssign: false)";
   const restriction = ruleProblem(context, service, poolSpace.pool);
   if (restriction !== undefined) return restriction.message;
+  const leases = findLeases(context, name);
   const perFamily = familiesOf(service).map((family: Family) => {
+    if (family === 4 && leases !== undefined)
+      return quotaProblem(context, service, family, poolSpace)?.message ?? formatLeaseCount(leases);
     if (family === 6 && poolSpace.pool.owned[6] === undefined && lacksPrefix(poolSpace.pool.dynamic))
       return "no IPv6 prefix";
     // Where two pools overlap, only one of them owns the shared addresses.

@@ -21,6 +21,7 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
+import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
 import { servicePrefixLinks } from "./ipv6-prefix.ts";
@@ -40,6 +41,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Exp
     ...vips.flatMap((vip) => outsidePoolOrReservedLink(snapshot, vip) ?? []),
     ...servicePrefixLinks(snapshot.context, service, vips),
     addressLink(service, describePools(snapshot.context, service)),
+    ...vips.flatMap((vip) => leaseLinks(vip, snapshot.wallMs)),
     ...sharingLinks(snapshot, vips),
     ...serviceWarningLinks(snapshot, service),
     ...trafficLinks(snapshot, service, findDeadEndpoints(snapshot, [service])),
@@ -64,7 +66,8 @@ export function serviceWarningLinks(snapshot: Snapshot, service: Service): reado
 /** The warnings that the controller would emit for the Service now. Events would be missing or outdated at times. */
 export function currentWarnings({ context, wallMs }: Snapshot, service: Service): readonly string[] {
   const { notices = [] } = planService({ key: serviceKey(service.meta), service, context, classLess: true, wallMs });
-  return notices.map(({ message }) => message);
+  // This plan lacks the speakers' DHCP reports. The Service's condition says why there is no lease.
+  return notices.filter(({ reason }) => reason !== "WaitingForLease").map(({ message }) => message);
 }
 
 export function serviceSpecLink(service: Service): Link {
@@ -130,7 +133,8 @@ export function addressLink(service: Service, pools: readonly string[]): Link {
 /** Warns if the address is no longer in its pool, or if the cluster itself uses it, for example for a node. */
 export function outsidePoolOrReservedLink({ context }: Snapshot, vip: VirtualIP): Link | undefined {
   const warning = addressWarning(vip, context);
-  if (warning === undefined) return undefined;
+  // The lease has a link of its own.
+  if (warning === undefined || warning.reason === "NotLeased") return undefined;
   const stillWorks = warning.reason === "AddressOutsidePool" && !vip.conditions.some(isProblemCondition);
   return { what: "Pool", state: stillWorks ? "open" : "broken", lines: [warning.message], wayOut: warning.message };
 }

@@ -60,6 +60,7 @@ export function renderAffected(texts: readonly string[], maxLines = MAX_AFFECTED
 function addressTable({ addresses, pendingServices }: Status, isWide: boolean, nowMs: number): readonly string[] {
   const columns = ["ADDRESS", "SERVICE", "STATUS", "NODE", "INTERFACE", "SINCE"];
   if (isWide) columns.push("LAST MOVE", "MAC", "POOL", "PORTS");
+  if (isWide && addresses.some(({ dhcp }) => dhcp)) columns.push("DHCP MAC", "DHCP SERVER", "LEASE END");
   const rows: readonly Readonly<Record<string, string>>[] = [
     ...addresses.map((row) => ({
       ADDRESS: row.address,
@@ -72,6 +73,7 @@ function addressTable({ addresses, pendingServices }: Status, isWide: boolean, n
       MAC: row.mac,
       POOL: row.pool,
       PORTS: row.ports,
+      ...(row.dhcp && { "DHCP MAC": row.dhcp.mac, "DHCP SERVER": row.dhcp.server, "LEASE END": row.dhcp.end }),
     })),
     ...pendingServices.map((row) => ({
       ADDRESS: "<pending>",

@@ -9,6 +9,7 @@ import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
 import { poolNamedInMessage } from "../ipam/assignment/problems.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
+import { type DhcpCauses, describeLeaseWait, describeVipFault, type LeaseFault } from "./dhcp.ts";
 import { followsPrefix, waitsForPrefix } from "./ipv6-prefix.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
@@ -22,6 +23,7 @@ export interface ClusterCauses {
   readonly pools: ReadonlyMap<string, string>;
   /** By the name of an IPPool whose IPv6 prefix is missing or no longer advertised. */
   readonly prefixes: ReadonlyMap<string, string>;
+  readonly dhcp: DhcpCauses;
   /** By the name of a BGPPeer with a session that is down. */
   readonly downPeers: ReadonlyMap<string, string>;
   readonly connectedPeers: readonly string[];
@@ -51,11 +53,17 @@ export function diagnoseAddress(
   const bgp = lacksRoute ? diagnoseMissingRoute(vip, causes) : undefined;
   // If an address that is no longer in its pool still works, only `kubectl berth doctor` reports it.
   const outsidePool = vip.conditions.some(isProblemCondition) ? outsidePoolProblems(view, [vip]) : [];
-  const problems = [...outsidePool, ...(layer2?.problems ?? []), ...(bgp?.problems ?? [])];
+  const leaseFault = describeVipFault(vip);
+  const lease = leaseFault ? [addressProblem(vip, leaseCause(leaseFault, causes))] : [];
+  const problems = [...outsidePool, ...lease, ...(layer2?.problems ?? []), ...(bgp?.problems ?? [])];
   if (!isInUse) return { status: vip.quarantine === undefined ? "Releasing" : "Quarantined", problems };
   if (mode === "external") return { status: "AllocateOnly", problems };
   const status = layer2?.status ?? bgp?.status ?? (mode === "bgp" ? "Announced" : holderStatus(vip, causes));
-  return { status, problems };
+  return { status: status === "Announced" && leaseFault ? "NotRenewed" : status, problems };
+}
+
+function leaseCause({ message, lacksClient }: LeaseFault, { nodesWithSpeaker, noSpeaker }: ClusterCauses): string {
+  return (lacksClient && nodesWithSpeaker.size === 0 && noSpeaker[0]) || message;
 }
 
 /** A speaker that no longer renews its Lease may be dead, or may still announce without the API server. */
@@ -120,6 +128,8 @@ export function diagnoseService(service: Service, classLess: boolean, causes: Cl
   if (condition !== undefined) {
     const { reason, message } = condition;
     if (reason === "Assigned") return undefined;
+    const leaseWait = describeLeaseWait(message, causes.dhcp);
+    if (leaseWait !== undefined) return diagnosis(reason, leaseCause(leaseWait, causes));
     const invalidPool = reason === "PoolNotReady" ? poolNamedInMessage(message) : undefined;
     // A pending Service with another reason has a second cause, which only its own message names.
     const prefixes = reason === "PoolNotReady" || condition.status === "True" ? [...causes.prefixes] : [];

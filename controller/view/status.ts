@@ -16,7 +16,8 @@ import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { findPoolSpace, type PoolSpace } from "../ipam/allocation/allocator.ts";
+import { findPoolSpace } from "../ipam/allocation/allocator.ts";
+import type { PlanContext } from "../ipam/context.ts";
 import { NO_PREFIX_TEXT } from "../ipam/pools/dynamic-ipv6.ts";
 import { size } from "../ipam/pools/interval-set.ts";
 import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
@@ -30,6 +31,7 @@ import {
   type SessionRow,
 } from "./bgp.ts";
 import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "./dead-nodes.ts";
+import { findDhcpCauses, findLeases, type LeaseRow, leaseRow } from "./dhcp.ts";
 import { findPrefixState, formatSuffixes } from "./ipv6-prefix.ts";
 import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
 import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
@@ -89,6 +91,8 @@ export interface AddressRow {
   readonly since: string;
   /** Why the announcing node last changed. */
   readonly reason: string;
+  /** Absent unless the address is leased from a DHCP server. */
+  readonly dhcp?: LeaseRow;
 }
 
 /** A Service that has no address. */
@@ -120,9 +124,7 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
   const bgpNodes = new Map(view.vips.map((vip) => [vip, bgpNodesOf(reports, vip)]));
   const nodes = nodeRows(view, [...bgpNodes.values()].flat());
   const { vips, services } = namespace === undefined ? view : objectsInNamespace(view, namespace);
-  const pools = view.pools.map((pool) =>
-    poolRow(pool, findPoolSpace(view.context.allocations.allocator, pool.meta.name)),
-  );
+  const pools = view.pools.map((pool) => poolRow(pool, view.context));
   const sessions = listSessions(reports);
   const causes = findClusterCauses(view, nodes, sessions);
   const addresses = vips.map((vip) => {
@@ -155,6 +157,7 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
 function addressRow(vip: VirtualIP, bgpNodes: readonly string[], status: string): AddressRow {
   const { address, pool, services } = vip;
   const holder = usesLayer2(vip) ? vip.holder : undefined;
+  const dhcp = leaseRow(vip);
   return {
     address,
     pool,
@@ -169,6 +172,7 @@ function addressRow(vip: VirtualIP, bgpNodes: readonly string[], status: string)
     mac: holder?.mac ?? "",
     since: holder?.since ?? "",
     reason: holder?.reason ?? "",
+    ...(dhcp && { dhcp }),
   };
 }
 
@@ -218,6 +222,7 @@ function findClusterCauses(
     noController: hasActiveController(view) ? undefined : noControllerMessage(view),
     noSpeaker: [...speakers, ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])])],
     ...findPoolCauses(view),
+    dhcp: findDhcpCauses(view),
     downPeers: describeDownPeers(sessions),
     connectedPeers: [...new Set(sessions.flatMap(({ peer, isEstablished }) => (isEstablished ? peer : [])))],
     nodesWithSpeaker: new Set(nodes.flatMap(({ name, speaker }) => (speaker === "runs" ? name : []))),
@@ -275,17 +280,20 @@ export function agentNotReadyMessage(nodes: readonly string[]): string {
   return `Cilium's agent is not ready on ${joinWithLimit(nodes, MAX_NODES_PER_MESSAGE)} (taint ${AGENT_NOT_READY_TAINT}), so new addresses and pods do not work there. Check: kubectl get pods -A -l k8s-app=cilium -o wide`;
 }
 
-function poolRow(pool: IPPool, space: PoolSpace | undefined): PoolRow {
+function poolRow(pool: IPPool, context: PlanContext): PoolRow {
+  const space = findPoolSpace(context.allocations.allocator, pool.meta.name);
+  const leases = findLeases(context, pool.meta.name);
   const use = ([4, 6] as const).flatMap((family) => {
-    const total = size(space?.pool.allocatable[family]);
+    const isLeased = family === 4 && leases !== undefined;
+    const total = isLeased ? BigInt(leases.maxLeases) : size(space?.pool.allocatable[family]);
     if (total === 0n) return [];
-    const used = total - size(space?.free[family]);
-    return [{ family, used: String(used), total: String(total), share: Number(used) / Number(total) }];
+    const used = isLeased ? leases.vips.length : total - size(space?.free[family]);
+    return [{ family, used: String(used), total: String(total), share: Math.min(1, Number(used) / Number(total)) }];
   });
   // While the spec is invalid, the allocator has the last valid one.
   const mode = announcementMode(space?.pool ?? pool);
   const warnings = findSpecWarnings(pool).map(({ message }) => message);
-  const addresses = [...pool.addresses, ...formatSuffixes(pool)].join(", ");
+  const addresses = [...(pool.dhcp ? ["DHCP"] : []), ...pool.addresses, ...formatSuffixes(pool)].join(", ");
   return { name: pool.meta.name, addresses, use, mode, warnings };
 }
 

@@ -189,15 +189,19 @@ export class Browser {
   }
 
   #renderAddress(row: PageAddress): DomElement {
-    const { status, since, moved } = row;
+    const { status, since, moved, dhcp } = row;
     const node = this.#element("td", "node", row.announcers);
     if (moved) node.append(" ", this.#element("mark", "", "moved"));
     const details = [row.interface, since && `since ${this.#formatTime(Date.parse(since))}`].filter(Boolean);
     if (row.isHolderAnnouncing) node.append(this.#element("small", "", details.join(", ")));
+    const address = this.#element("th", "", row.address, this.#element("small", "", `pool ${row.pool}`));
+    if (dhcp) address.append(this.#element("small", "lease", `DHCP MAC ${dhcp.mac}`));
+    if (dhcp?.end)
+      address.append(this.#element("small", "lease", `lease until ${this.#formatTime(Date.parse(dhcp.end))}`));
     return this.#element(
       "tr",
       moved ? "moved" : "",
-      this.#element("th", "", row.address, this.#element("small", "", `pool ${row.pool}`)),
+      address,
       this.#renderServices(row.services, row.ports),
       this.#renderStatus(status, row.hasProblem ? "bad" : status === "Announced" ? "good" : "quiet"),
       node,

@@ -107,7 +107,7 @@ mark { color: var(--accent); background: none; font-size: .85rem; }
   .status { grid-area: 1 / 2; }
   .service, .node { grid-column: 1 / -1; }
   .service div:last-of-type, td small { display: inline; margin-right: .5rem; }
-  th small { display: none; }
+  th small:not(.lease) { display: none; }
   .node { color: var(--quiet); font-size: .85rem; }
   .node small { margin-left: .5rem; }
   #moves li { grid-template-columns: minmax(0, 1fr) auto; }

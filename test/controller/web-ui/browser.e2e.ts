@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from "@jest/globals";
 import { BGP_ANNOTATION } from "../../../lib/model/bgp/report.ts";
+import { LEASED_CLUSTER, leasedVip, MAC } from "../../cli/dhcp-cluster.ts";
 import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
 import { node, pool, service, speaker, vip } from "../../objects.ts";
 import { serveExampleCluster } from "../view/example-cluster.ts";
@@ -174,6 +175,24 @@ test("links each Service in a problem to its row, and shows further problems on 
   expect(await browser.evaluate(visibleTexts("tbody .service div"))).toEqual(["shop/api"]);
   await browser.evaluate(`${all("#problems a")}[2].click()`);
   expect(await browser.evaluate(visibleTexts("tbody .service div"))).toEqual(["mail/webmail"]);
+});
+
+test.each([390, 1440])("shows DHCP leases, and a server's message as text, in %i px", async (width) => {
+  const evil = "<img src=x onerror=document.title='taken'>";
+  shown = await servePage({
+    ...LEASED_CLUSTER,
+    virtualips: [leasedVip("10.0.0.10", "web"), leasedVip("192.168.100.111", "dns", "Refused", evil)],
+  });
+  await browser.open(shown.url, { width });
+  await browser.until(READY);
+  expect(await browser.evaluate(visibleTexts(".lease"))).toEqual(
+    expect.arrayContaining([`DHCP MAC ${MAC}`, expect.stringMatching(/^lease until \d+ Jan/)]),
+  );
+  expect(await browser.evaluate(text("#pools"))).toMatch(/DHCP\s+2 of 16 IPv4/);
+  expect(await browser.evaluate(text("#problems"))).toContain(evil);
+  expect(await browser.evaluate("document.querySelectorAll('img').length")).toBe(0);
+  expect(await browser.evaluate(CLIPPED)).toEqual([]);
+  expect(await browser.evaluate("document.documentElement.scrollWidth")).toBe(width);
 });
 
 test("shows a warning about a pool's spec with the pool", async () => {
