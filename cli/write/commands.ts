@@ -157,8 +157,14 @@ export async function pinAddresses(session: WriteSession, allNamespaces: boolean
   const pins = inScope
     .map((service) => ({ service, vips: vipsOfSubject(snapshot, { service }) }))
     .filter(({ vips }) => vips.length > 0);
-  for (const { service, vips } of pins) {
+  for (const { service, vips: all } of pins) {
     const key = serviceKey(service.meta);
+    // A recreated Service that requested a DHCP address would stay pending. An existing request is kept.
+    const leased = requestsSpecificAddress(service, 4) ? undefined : all.find(({ dhcp }) => dhcp);
+    if (leased !== undefined)
+      printLine(`${key}: ${leased.address} not pinned: reserve it for MAC ${leased.dhcp?.mac} on the DHCP server`);
+    const vips = all.filter((vip) => vip !== leased);
+    if (vips.length === 0) continue;
     const suffixes = vips.map((vip) => suffixToPin(snapshot, service, vip));
     const addresses = vips.map(({ address }, index) => (suffixes[index] ? formatIp(suffixes[index]) : address));
     const unusable = suffixes.find((suffix) => suffix !== undefined && !checkUsable(suffix).ok);
@@ -218,6 +224,8 @@ export async function renumberPool(session: WriteSession, pool: string, printLin
     );
   if (affected.length === 0)
     printLine(`Nothing to renumber: all addresses assigned from IPPool "${pool}" are still in the pool`);
+  if (affected.length === 0 && before.context.pools.get(pool)?.pool.dhcp !== undefined)
+    printLine("To change a DHCP address, reserve another for its MAC on the server (kubectl get virtualips -o wide)");
   for (const service of renumberable) {
     const families = familiesToRenumber(before, service);
     await annotate(session, servicePath(service), RENUMBER_ANNOTATION, renumberValue(service, families));

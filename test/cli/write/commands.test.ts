@@ -7,6 +7,7 @@ import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { node, pool, type ServiceParts, service, speaker, vip, withMetadata, withSpec } from "../../objects.ts";
+import { LEASED_CLUSTER, leasedVip, MAC } from "../dhcp-cluster.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
 
 /** A fake API server whose lists reflect patches. `react` simulates how the controller and the speakers respond. */
@@ -150,6 +151,32 @@ test.each([
   expect(printed).toEqual([expect.stringContaining(`default/web ${result}`)]);
   const [, pinned] = result.split("pinned to ");
   expect(written).toEqual(pinned === undefined ? [] : [`services/web {"berth.dev/ips":"${pinned}"}`]);
+});
+
+test.each([
+  ["nothing", [], undefined, undefined],
+  ["only the IPv6 address beside it", ["fd00::53"], undefined, "fd00::53"],
+  ["an existing request again", [], "10.0.0.10", "10.0.0.10"],
+])("pin for a DHCP address writes %s", async (_name, others, request, pinned) => {
+  const annotations = request === undefined ? {} : { "berth.dev/ips": request };
+  const { session, written, printed, print } = createSession({
+    ippools: [pool("lan", others, { dhcp: {} })],
+    services: [service("web", { ip: "10.0.0.10", annotations })],
+    virtualips: [leasedVip("10.0.0.10", "web"), ...others.map((address) => vip(address, "web"))],
+  });
+  await pinAddresses(session, false, print);
+  expect(written).toEqual(pinned === undefined ? [] : [`services/web {"berth.dev/ips":"${pinned}"}`]);
+  expect(printed).toEqual([
+    ...(request ? [] : [`default/web: 10.0.0.10 not pinned: reserve it for MAC ${MAC} on the DHCP server`]),
+    ...(pinned ? [`default/web pinned to ${pinned}`] : []),
+  ]);
+});
+
+test("renumber: leaves DHCP addresses alone, and says how to change one", async () => {
+  const { session, written, printed, print } = createSession(LEASED_CLUSTER);
+  await renumberPool(session, "lan", print);
+  expect(written).toEqual([]);
+  expect(printed).toEqual([expect.stringMatching(/^Nothing/), expect.stringContaining("reserve another for its MAC")]);
 });
 
 test("renumber: moves Services that are outside the pool, unless they request their address explicitly", async () => {
