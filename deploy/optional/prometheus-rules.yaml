@@ -33,7 +33,7 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: "IPPool {{ $labels.pool }} is nearly full"
-            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending. Extend the pool or delete Services."
+            description: "{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses in IPPool {{ $labels.pool }} are in use. Once it is exhausted, new Services stay pending. Extend the pool, raise its dhcp.maxLeases, or delete Services."
             runbook: docs/operations.md#alerts
         # Wait long enough for a router to restart and reconnect.
         - alert: BerthIPv6PrefixMissing
@@ -43,6 +43,14 @@ spec:
           annotations:
             summary: "IPPool {{ $labels.pool }} has no advertised IPv6 prefix"
             description: "IPPool {{ $labels.pool }} has no IPv6 prefix, or the router no longer advertises it. Services keep their IPv6 addresses, but those may be unreachable. Run `kubectl describe ipp {{ $labels.pool }}` for the reason."
+            runbook: docs/operations.md#alerts
+        - alert: BerthDHCPLeaseNotRenewed
+          expr: sum by (pool) (berth_pool_dhcp_leases{state=~"unrenewed|unleased"}) > 0
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: "DHCP leases of IPPool {{ $labels.pool }} are not being renewed"
+            description: "{{ $value }} DHCP leases of IPPool {{ $labels.pool }} are not being renewed. Services keep their addresses, but once a lease has expired, the server may give its address to another host. Run `kubectl berth status` for the reason."
             runbook: docs/operations.md#alerts
         - alert: BerthAddressConflict
           expr: berth_speaker_addresses_contested > 0

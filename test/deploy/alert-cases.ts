@@ -60,6 +60,9 @@ const pools: Metrics = {
   'berth_addresses_quarantined{instance="c1", pool="default"}': calm,
   // The router was down for eight minutes.
   'berth_pool_ipv6_prefix_advertised{instance="c1", pool="default"}': "1x70 0x7 1x11",
+  'berth_pool_dhcp_leases{instance="c1", pool="default", state="leased"}': "3x70 0x7 3x11",
+  'berth_pool_dhcp_leases{instance="c1", pool="default", state="unrenewed"}': "0x70 3x7 0x11",
+  'berth_pool_dhcp_leases{instance="c1", pool="default", state="unleased"}': calm,
 };
 
 const bgpSession = { instance: "n2", peer: "tor", address: "10.0.0.1" };
@@ -96,6 +99,15 @@ export const alertCases: readonly AlertCase[] = [
     alert: "BerthIPv6PrefixMissing",
     labels: ofPool,
     metrics: { 'berth_pool_ipv6_prefix_advertised{instance="c1", pool="default"}': "1x30 0x60" },
+  },
+  {
+    alert: "BerthDHCPLeaseNotRenewed",
+    labels: { pool: "default" },
+    // The lease expires meanwhile, which must not restart the wait.
+    metrics: {
+      'berth_pool_dhcp_leases{instance="c1", pool="default", state="unrenewed"}': "0x30 1x5 0x54",
+      'berth_pool_dhcp_leases{instance="c1", pool="default", state="unleased"}': "0x36 1x53",
+    },
   },
   {
     alert: "BerthAddressConflict",
