@@ -18,7 +18,7 @@ const annotations: readonly (readonly [name: string, kind: string, value: string
   [
     "berth.dev/ips",
     "Service",
-    "The addresses to assign, one per IP family. The IPv6 one can be a [suffix](lan.md), such as `::1:53`.",
+    "The addresses to assign, one per IP family. The IPv6 one can be a [suffix](lan.md#follow-a-changing-ipv6-prefix), such as `::1:53`.",
   ],
   ["berth.dev/pool", "Service", "Up to 32 pool names. For each IP family, the first with a free address is used."],
   ["berth.dev/sharing-key", "Service", "Any string. Services with the same key share an address."],
@@ -28,6 +28,7 @@ const annotations: readonly (readonly [name: string, kind: string, value: string
     "Up to 63 characters. Each change replaces the addresses that the Service did not request. " +
       "The prefix `only-IPv4:` or `only-IPv6:` limits that to one family.",
   ],
+  ["berth.dev/hostname", "Service", "The hostname of its [DHCP lease](lan.md#reservations-and-dns-names)."],
   ["berth.dev/mark-pods-not-ready", "Service", 'Any value but `"true"` exempts its pods from `markPodsNotReady`.'],
   ["berth.dev/drained", "Node", "The node announces only as a last resort. `kubectl berth drain` sets it."],
   ["berth.dev/log-level", "Node", "Overrides the speaker's log level."],
