@@ -51,14 +51,6 @@ export function serializeIpv6Prefixes(instance: string, prefixes: readonly Repor
 }
 
 /**
- * The report in a Lease that names the process `instance`, unparsed; "" if there is none. Another process's report does
- * not count, because an older speaker neither updates nor removes it.
- */
-export function currentIpv6PrefixesJson(annotation: string | undefined, instance: string): string {
-  return annotation !== undefined && fields(parseJson(annotation))["instance"] === instance ? annotation : "";
-}
-
-/**
  * Parses a report, and skips invalid entries. Returns undefined if the text is no report: the node's prefixes are then
  * not known yet, whereas an empty list means that it has none.
  */

@@ -16,9 +16,7 @@ import { resolvePool } from "../rules/pool-source.ts";
 import { type AddressRequest, sharingKeyOf } from "../rules/requests.ts";
 import { joinRefusal, shareRefusal } from "../rules/sharing.ts";
 import type { Problem } from "./problems.ts";
-import { type CurrentAddress, poolNameOf } from "./service-address.ts";
-
-type LeaseResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
+import { type AllocationResult, type CurrentAddress, poolNameOf } from "./service-address.ts";
 
 /** Sets `mac` if the address is leased, and returns the server's new address instead if the Service can move to it. */
 export function followLease(context: PlanContext, service: Service, current: CurrentAddress): CurrentAddress {
@@ -99,7 +97,7 @@ export function allocateLease(
   service: Service,
   pool: ActivePool,
   request: AddressRequest,
-): LeaseResult {
+): AllocationResult {
   const { allocations } = context;
   const mac = macOfService(context, pool, service.meta) ?? "";
   const need = { mac, pool: pool.name };

@@ -6,7 +6,6 @@ import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
-import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 import { publishedAndPriorIps } from "../allocation/prior-status.ts";
 import { formatRenumberPending } from "../allocation/published.ts";
 import { ipOfVipName } from "../allocation/vips.ts";
@@ -27,7 +26,7 @@ import { allocateLease, chooseDhcpPool, findOwnDhcpPool } from "./dhcp-lease.ts"
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type Problem } from "./problems.ts";
 import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
-import type { CurrentAddress } from "./service-address.ts";
+import type { AllocationResult, CurrentAddress } from "./service-address.ts";
 
 /** Returns one decision per family, in the order of `spec.ipFamilies`. */
 export function decideFamilies(
@@ -96,8 +95,6 @@ export function keepCurrentAddresses(
     return current === undefined ? { type: "none", family, problem } : { ...current, family, problem };
   });
 }
-
-type AllocationResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
 
 function allocate(
   context: PlanContext,

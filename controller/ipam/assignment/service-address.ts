@@ -1,6 +1,8 @@
 import type { Ip } from "../../../lib/address/ip.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 import type { InheritedPoolSettings } from "../rules/pool-source.ts";
+import type { Problem } from "./problems.ts";
 
 /** An address of a Service, and what must happen to its VirtualIP. */
 export type CurrentAddress = {
@@ -31,6 +33,9 @@ export type CurrentAddress = {
    */
   | { readonly type: "await"; readonly ip: Ip; readonly vip: VirtualIP }
 );
+
+/** A new address, or why there is none. `need` is the DHCP lease that the Service asks for. */
+export type AllocationResult = (CurrentAddress | { readonly problem: Problem }) & { readonly need?: LeaseNeed };
 
 /** The pool that the address was, or is being, assigned from. */
 export function poolNameOf(address: CurrentAddress): string {
