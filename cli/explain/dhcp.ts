@@ -1,6 +1,6 @@
 /** Explains an address that is leased from a DHCP server. A pending Service's own condition names its MAC. */
 
-import { findLeaseFault, leaseRow } from "../../controller/view/dhcp.ts";
+import { describePoolFault, findLeaseFault, leaseRow } from "../../controller/view/dhcp.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { formatAge } from "../output/age.ts";
 import type { Link } from "./explanation.ts";
@@ -18,7 +18,8 @@ export function leaseLinks(vip: VirtualIP, wallMs: number): readonly Link[] {
   const what = "DHCP lease";
   const fault = findLeaseFault(vip);
   if (fault === undefined) return [{ what, state: "ok", lines }];
-  return [{ what, state: "open", lines: [...lines, fault.message], wayOut: fault.message }];
+  const wayOut = describePoolFault(vip.pool, fault.reason) ?? fault.message;
+  return [{ what, state: "open", lines: [...lines, fault.message], wayOut }];
 }
 
 function describeEnd(end: string, wallMs: number): string {

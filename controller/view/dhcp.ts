@@ -107,7 +107,8 @@ export function describeLeaseWait(message: string, { poolFaults, poolByMac }: Dh
   return { message: shared && poolFaults.has(shared) ? shared : own, lacksClient: reason === "NoReport" };
 }
 
-function describePoolFault(pool: string, reason: string): string | undefined {
+/** The cause and the remedy, if this reason of the condition Leased concerns the whole pool. */
+export function describePoolFault(pool: string, reason: string): string | undefined {
   const cause = ["NoReply", "Expired", "NoOffer"].includes(reason) ? NO_SERVER : reason === "NoReport" && NO_CLIENT;
   if (!cause) return undefined;
   return `IPPool ${pool}: ${cause}. Services keep their addresses, but other hosts may get them once the leases expire`;

@@ -164,7 +164,7 @@ describe("explain", () => {
     for (const subject of ["svc/web", "10.0.0.10"]) {
       const { links, conclusion } = await explain(withLeases([reason]), subject);
       expect(links.filter(({ wayOut }) => wayOut)).toMatchObject([{ what: "DHCP lease", state: "open" }]);
-      expect(conclusion).toBe(reason);
+      expect(conclusion).toMatch(/^IPPool lan: .*\. Check .* Services keep their addresses/);
     }
   });
 
