@@ -19,13 +19,13 @@ import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { createProxyMonitor } from "./host/proxy-monitor.ts";
 import { createIpv6PrefixProtocol } from "./ipv6-prefixes/io/protocol.ts";
 import { Layer2Protocol } from "./layer2/io/protocol.ts";
-import { tryPacketSocket } from "./layer2/sockets/packet-socket.ts";
 import { Heartbeat } from "./lease/heartbeat-loop.ts";
 import { LeaseOwner } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
 import { createNftablesProtocol } from "./nftables/io/protocol.ts";
 import type { Protocol, ProtocolContext } from "./protocol.ts";
+import { tryPacketSocket } from "./sockets/packet-socket.ts";
 import { Watches } from "./watches.ts";
 
 const POLL_MS = 5_000;

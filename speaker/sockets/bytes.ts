@@ -79,3 +79,12 @@ export const macBytes: (text: string) => Uint8Array = memoize((text) => {
   if (!mac.ok) throw new BerthError("internal", mac.reason);
   return mac.value;
 }, MAX_CACHED_ADDRESSES);
+
+/** RFC 1071: the complement of the ones' complement sum of the 16-bit words from `offset` to `end`. */
+export function internetChecksum(bytes: Uint8Array, offset: number, end: number): number {
+  let sum = 0;
+  for (let index = offset; index < end; index += 2)
+    sum += ((bytes[index] as number) << 8) | (index + 1 < end ? (bytes[index + 1] as number) : 0);
+  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
+  return ~sum & 0xffff;
+}

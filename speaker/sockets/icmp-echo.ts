@@ -11,7 +11,7 @@
  *   4 |          identifier           |        sequence number        |
  *     +-------------------------------+-------------------------------+
  */
-import { read16, write16 } from "./bytes.ts";
+import { internetChecksum, read16, write16 } from "./bytes.ts";
 
 const ECHO_BYTES = 8;
 const TYPES = { 4: { request: 8, reply: 0 }, 6: { request: 128, reply: 129 } } as const;
@@ -45,13 +45,4 @@ export function isEchoReply(bytes: Uint8Array, echo: Echo): boolean {
 /** RFC 791 section 3.1: the low four bits of the first byte are the header length in 32-bit words. */
 function ipv4HeaderBytes(bytes: Uint8Array): number {
   return Math.max(IPV4_HEADER_BYTES, ((bytes[0] ?? 0) & 0xf) * 4);
-}
-
-/** RFC 1071: the complement of the ones' complement sum of the 16-bit words from `offset` to `end`. */
-function internetChecksum(bytes: Uint8Array, offset: number, end: number): number {
-  let sum = 0;
-  for (let index = offset; index < end; index += 2)
-    sum += ((bytes[index] as number) << 8) | (index + 1 < end ? (bytes[index + 1] as number) : 0);
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
-  return ~sum & 0xffff;
 }

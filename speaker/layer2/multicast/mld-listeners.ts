@@ -12,8 +12,9 @@
  */
 import { readFileSync } from "node:fs";
 import { randomSeed, systemRandom } from "../../../lib/runtime/random.ts";
+import { ETHERNET_HEADER_BYTES } from "../../sockets/ethernet.ts";
+import { FrameBatch } from "../../sockets/frame-batch.ts";
 import type { Link } from "../../sockets/link.ts";
-import { ETHERNET_HEADER_BYTES } from "../packet/ethernet.ts";
 import {
   decodeMldQuery,
   type GroupBits,
@@ -22,7 +23,6 @@ import {
   writeMld2Report,
 } from "../packet/mld.ts";
 import type { Counters } from "../responder/counters.ts";
-import { FrameBatch } from "../sockets/frame-batch.ts";
 import type { InterfaceSockets, OpenInterface } from "../sockets/interface-sockets.ts";
 import { unusedGroups } from "./group-plan.ts";
 import {

@@ -3,9 +3,9 @@ import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatMac } from "../../../lib/address/mac.ts";
 import { multicastMac, solicitedNodeGroup } from "../../../lib/address/ndp.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
+import { BROADCAST_MAC, ETHER_TYPE_ARP, ETHER_TYPE_IPV6, encodeEthernet } from "../../sockets/ethernet.ts";
 import type { DetectorProbe } from "../detector/types.ts";
 import { encodeArp } from "../packet/arp.ts";
-import { BROADCAST_MAC, ETHER_TYPE_ARP, ETHER_TYPE_IPV6, encodeEthernet } from "../packet/ethernet.ts";
 import { ALL_NODES, encodeNd } from "../packet/ndp-codec.ts";
 
 const NO_MAC = "00:00:00:00:00:00";

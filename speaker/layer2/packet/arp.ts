@@ -5,7 +5,7 @@ import {
   ETHERNET_HEADER_BYTES,
   ETHERNET_SOURCE_OFFSET,
   isUnicastMac,
-} from "./ethernet.ts";
+} from "../../sockets/ethernet.ts";
 
 export const ARP_BYTES = 28;
 export const ARP_FRAME_BYTES = ETHERNET_HEADER_BYTES + ARP_BYTES;

@@ -30,7 +30,12 @@
  */
 import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
 import { addressBytes, copyBytes, fillBytes, isZero, macBytes, read16, write16 } from "../../sockets/bytes.ts";
-import { ETHER_TYPE_IPV6, ETHER_TYPE_OFFSET, ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "./ethernet.ts";
+import {
+  ETHER_TYPE_IPV6,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+} from "../../sockets/ethernet.ts";
 import { ICMPV6_CHECKSUM_OFFSET, icmpv6Checksum } from "./icmpv6.ts";
 import {
   IPV6_DESTINATION_OFFSET,

@@ -5,7 +5,7 @@ import {
   ETHERNET_HEADER_BYTES,
   ETHERNET_SOURCE_OFFSET,
   isUnicastMac,
-} from "./ethernet.ts";
+} from "../../sockets/ethernet.ts";
 import { IPV6_DESTINATION_OFFSET, IPV6_HEADER_BYTES, IPV6_SOURCE_OFFSET, writeIpv6Header } from "./ipv6.ts";
 import {
   FLAG_OVERRIDE,

@@ -16,7 +16,12 @@
  *  40 |   options: the target's link-layer address, the packet itself |
  */
 import { addressText, macText, read16, sameBytes } from "../../sockets/bytes.ts";
-import { ETHER_TYPE_IPV6, ETHER_TYPE_OFFSET, ETHERNET_DESTINATION_OFFSET, ETHERNET_HEADER_BYTES } from "./ethernet.ts";
+import {
+  ETHER_TYPE_IPV6,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_DESTINATION_OFFSET,
+  ETHERNET_HEADER_BYTES,
+} from "../../sockets/ethernet.ts";
 import { IPV6_DESTINATION_OFFSET, IPV6_HEADER_BYTES, IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_ICMPV6 } from "./ipv6.ts";
 
 export const ICMPV6_REDIRECT = 137;

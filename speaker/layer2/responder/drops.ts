@@ -2,7 +2,7 @@
 
 import { MAC_BYTES } from "../../../lib/address/mac.ts";
 import { copyBytes, macText } from "../../sockets/bytes.ts";
-import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
+import { ETHERNET_HEADER_BYTES, ETHERNET_SOURCE_OFFSET } from "../../sockets/ethernet.ts";
 import type { MldDrop } from "../packet/mld.ts";
 import type { ResponderDrop } from "./responder.ts";
 

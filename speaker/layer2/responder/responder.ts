@@ -9,6 +9,15 @@
 
 import { isZero, macText, read16, sameBytes } from "../../sockets/bytes.ts";
 import {
+  ETHER_TYPE_ARP,
+  ETHER_TYPE_IPV6,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+  type EthernetDrop,
+  isUnicastMac,
+} from "../../sockets/ethernet.ts";
+import {
   ARP_FRAME_BYTES,
   ARP_OPERATION_OFFSET,
   ARP_REPLY,
@@ -21,15 +30,6 @@ import {
   validateArp,
   writeArpReply,
 } from "../packet/arp.ts";
-import {
-  ETHER_TYPE_ARP,
-  ETHER_TYPE_IPV6,
-  ETHER_TYPE_OFFSET,
-  ETHERNET_HEADER_BYTES,
-  ETHERNET_SOURCE_OFFSET,
-  type EthernetDrop,
-  isUnicastMac,
-} from "../packet/ethernet.ts";
 import { IPV6_DESTINATION_OFFSET, IPV6_HEADER_BYTES, IPV6_SOURCE_OFFSET } from "../packet/ipv6.ts";
 import {
   FLAG_SOLICITED,

@@ -4,7 +4,7 @@
  * segment. The sockets' BPF filters let these frames through, but Berth never replies to them.
  */
 import { macBytes, read16, read32 } from "../../sockets/bytes.ts";
-import { ETHERNET_SOURCE_OFFSET } from "../packet/ethernet.ts";
+import { ETHERNET_SOURCE_OFFSET } from "../../sockets/ethernet.ts";
 
 /** Another local interface that is in use, with its MAC in a form that can be compared with a frame's. */
 export interface Sibling {

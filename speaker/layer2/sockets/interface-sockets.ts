@@ -6,10 +6,12 @@
 import { parseMac } from "../../../lib/address/mac.ts";
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
+import { ETHER_TYPE_ARP, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES } from "../../sockets/ethernet.ts";
+import { BATCH_FRAMES, FrameBatch } from "../../sockets/frame-batch.ts";
 import type { Link } from "../../sockets/link.ts";
+import { PacketSocket } from "../../sockets/packet-socket.ts";
 import { isWireless } from "../../sockets/wireless.ts";
 import { arpFilter, ndFilter } from "../packet/bpf.ts";
-import { ETHER_TYPE_ARP, ETHER_TYPE_IPV6, ETHERNET_HEADER_BYTES } from "../packet/ethernet.ts";
 import { IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_HOP_BY_HOP } from "../packet/ipv6.ts";
 import type { AddressIndex } from "../responder/address-index.ts";
 import type { Counters } from "../responder/counters.ts";
@@ -25,8 +27,6 @@ import {
   respond,
 } from "../responder/responder.ts";
 import { findSendingSibling, findSiblings, type Sibling } from "../responder/siblings.ts";
-import { BATCH_FRAMES, FrameBatch } from "./frame-batch.ts";
-import { PacketSocket } from "./packet-socket.ts";
 
 /** Fits a standard Ethernet frame. ARP and NDP messages are much shorter. */
 const RECEIVE_SLOT_BYTES = 1536;

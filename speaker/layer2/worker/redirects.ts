@@ -14,6 +14,8 @@
  * entry would need NET_ADMIN. IPv4 redirects carry no MAC.
  */
 
+import { FrameBatch } from "../../sockets/frame-batch.ts";
+import { PacketSocket } from "../../sockets/packet-socket.ts";
 import type { Poller } from "../../sockets/poller.ts";
 import { writeAdvertisementTo } from "../outgoing/outgoing-frames.ts";
 import { redirectFilter } from "../packet/bpf.ts";
@@ -21,9 +23,7 @@ import { readRedirect } from "../packet/redirect.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import { type AddressIndex, findV6 } from "../responder/address-index.ts";
 import type { Counters } from "../responder/counters.ts";
-import { FrameBatch } from "../sockets/frame-batch.ts";
 import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
-import { PacketSocket } from "../sockets/packet-socket.ts";
 
 /**
  * A client retransmits for about this long after losing its connection. By then the kernel has failed to confirm its

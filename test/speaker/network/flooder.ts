@@ -3,7 +3,7 @@
  * node's MAC, seed, milliseconds. Prints the number sent: 0 at the start, and the total at the end.
  */
 import { writeAnnouncement } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
-import { BATCH_FRAMES, FrameBatch } from "../../../speaker/layer2/sockets/frame-batch.ts";
+import { BATCH_FRAMES, FrameBatch } from "../../../speaker/sockets/frame-batch.ts";
 import { AF_PACKET, checkSyscall, libc, SOCK_RAW } from "../../../speaker/sockets/libc.ts";
 import { hex } from "../layer2/packet/fixtures.ts";
 import { FuzzRandom, mutateFrame, recordedFrames } from "../layer2/packet/fuzz.ts";

@@ -1,7 +1,7 @@
 /** The addresses used in the network tests, and ARP requests and neighbour solicitations for them. */
 import { encodeArp } from "../../../speaker/layer2/packet/arp.ts";
-import { encodeEthernet } from "../../../speaker/layer2/packet/ethernet.ts";
 import { encodeNd, type NdMessage } from "../../../speaker/layer2/packet/ndp-codec.ts";
+import { encodeEthernet } from "../../../speaker/sockets/ethernet.ts";
 import { toHex } from "../layer2/packet/fixtures.ts";
 import { CLIENT_MAC } from "./namespaces.ts";
 

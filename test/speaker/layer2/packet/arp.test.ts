@@ -6,7 +6,7 @@ import {
   validateArp,
   writeArpReply,
 } from "../../../../speaker/layer2/packet/arp.ts";
-import { ETHER_TYPE_ARP, encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
+import { ETHER_TYPE_ARP, encodeEthernet } from "../../../../speaker/sockets/ethernet.ts";
 import { decodeArp, decodeEthernet } from "./decoders.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 

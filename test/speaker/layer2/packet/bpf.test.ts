@@ -1,5 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
-import { arpFilter, assemble, MAX_OWN_MACS, ndFilter } from "../../../../speaker/layer2/packet/bpf.ts";
+import { arpFilter, MAX_OWN_MACS, ndFilter } from "../../../../speaker/layer2/packet/bpf.ts";
+import { assemble } from "../../../../speaker/sockets/bpf.ts";
 import { runBpf } from "./bpf-interpreter.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 

@@ -13,13 +13,6 @@ import {
   validateArp,
 } from "../../../../speaker/layer2/packet/arp.ts";
 import {
-  ETHER_TYPE_OFFSET,
-  ETHERNET_HEADER_BYTES,
-  ETHERNET_SOURCE_OFFSET,
-  type EthernetDrop,
-  type EthernetHeader,
-} from "../../../../speaker/layer2/packet/ethernet.ts";
-import {
   IPV6_DESTINATION_OFFSET,
   IPV6_HEADER_BYTES,
   IPV6_SOURCE_OFFSET,
@@ -39,6 +32,13 @@ import {
 } from "../../../../speaker/layer2/packet/ndp.ts";
 import { NA_FRAME_BYTES, type NdMessage } from "../../../../speaker/layer2/packet/ndp-codec.ts";
 import { addressText, macText, read16 } from "../../../../speaker/sockets/bytes.ts";
+import {
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  ETHERNET_SOURCE_OFFSET,
+  type EthernetDrop,
+  type EthernetHeader,
+} from "../../../../speaker/sockets/ethernet.ts";
 
 export const MAX_REPLY_BYTES = Math.max(ARP_FRAME_BYTES, NA_FRAME_BYTES);
 

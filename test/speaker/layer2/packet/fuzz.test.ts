@@ -5,7 +5,6 @@
  */
 import { describe, expect, test } from "@jest/globals";
 import { type ArpDropReason, encodeArp } from "../../../../speaker/layer2/packet/arp.ts";
-import { encodeEthernet } from "../../../../speaker/layer2/packet/ethernet.ts";
 import { type NdDrop, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
 import { encodeNd } from "../../../../speaker/layer2/packet/ndp-codec.ts";
 import { readRedirect } from "../../../../speaker/layer2/packet/redirect.ts";
@@ -17,6 +16,7 @@ import {
   replyBytes,
   respond,
 } from "../../../../speaker/layer2/responder/responder.ts";
+import { encodeEthernet } from "../../../../speaker/sockets/ethernet.ts";
 import { type Echo, encodeEchoRequest, isEchoReply } from "../../../../speaker/sockets/icmp-echo.ts";
 import { longTest } from "../../../long-test.ts";
 import { decodeArp, decodeEthernet, decodeNd, MAX_REPLY_BYTES } from "./decoders.ts";

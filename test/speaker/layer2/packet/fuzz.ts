@@ -1,9 +1,9 @@
 /** Generates seeded malformed input, such as any host on the segment could send to a decoder. */
 import { readdirSync } from "node:fs";
 import { drawRandom } from "../../../../lib/runtime/random.ts";
-import { ETHERNET_HEADER_BYTES } from "../../../../speaker/layer2/packet/ethernet.ts";
 import { validateIpv6 } from "../../../../speaker/layer2/packet/ipv6.ts";
 import { writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
+import { ETHERNET_HEADER_BYTES } from "../../../../speaker/sockets/ethernet.ts";
 import { IS_FULL } from "../../../scale.ts";
 import { frame, toHex } from "./fixtures.ts";
 

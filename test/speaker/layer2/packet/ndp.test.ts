@@ -1,8 +1,8 @@
 import { describe, expect, test } from "@jest/globals";
-import { ETHER_TYPE_IPV6 } from "../../../../speaker/layer2/packet/ethernet.ts";
 import { icmpv6Checksum } from "../../../../speaker/layer2/packet/icmpv6.ts";
 import { validateNd, writeChecksum } from "../../../../speaker/layer2/packet/ndp.ts";
 import { encodeNd, type NdMessage, writeSolicitedAdvertisement } from "../../../../speaker/layer2/packet/ndp-codec.ts";
+import { ETHER_TYPE_IPV6 } from "../../../../speaker/sockets/ethernet.ts";
 import { decodeEthernet, decodeNd } from "./decoders.ts";
 import { frame, hex, toHex } from "./fixtures.ts";
 

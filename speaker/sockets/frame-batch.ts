@@ -7,7 +7,7 @@
  *     32  msg_control  40  msg_controllen
  *     48  msg_flags    56  msg_len
  */
-import { MSG_TRUNC, pointerTo } from "../../sockets/libc.ts";
+import { MSG_TRUNC, pointerTo } from "./libc.ts";
 
 export const BATCH_FRAMES = 64;
 const MMSGHDR_BYTES = 64;

@@ -1,4 +1,4 @@
-import { copyBytes, isZero, macBytes, write16 } from "../../sockets/bytes.ts";
+import { copyBytes, isZero, macBytes, write16 } from "./bytes.ts";
 
 export const ETHERNET_HEADER_BYTES = 14;
 export const ETHERNET_DESTINATION_OFFSET = 0;

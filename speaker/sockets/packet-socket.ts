@@ -1,6 +1,9 @@
 /** An AF_PACKET socket for one interface and one protocol (packet(7)). It needs only the NET_RAW capability. */
 
-import { write16 } from "../../sockets/bytes.ts";
+import { INSTRUCTION_BYTES } from "./bpf.ts";
+import { write16 } from "./bytes.ts";
+import type { FrameBatch } from "./frame-batch.ts";
+import { BATCH_FRAMES } from "./frame-batch.ts";
 import {
   AF_PACKET,
   checkSyscall,
@@ -17,10 +20,7 @@ import {
   SOCK_RAW,
   SOL_PACKET,
   SOL_SOCKET,
-} from "../../sockets/libc.ts";
-import { INSTRUCTION_BYTES } from "../packet/bpf.ts";
-import type { FrameBatch } from "./frame-batch.ts";
-import { BATCH_FRAMES } from "./frame-batch.ts";
+} from "./libc.ts";
 
 const SOCKADDR_LL_BYTES = 20;
 /**
