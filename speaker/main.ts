@@ -15,6 +15,7 @@ import { BerthError } from "../lib/runtime/errors.ts";
 import { createLogger, type ProgramLogger } from "../lib/runtime/log.ts";
 import { systemRandom } from "../lib/runtime/random.ts";
 import { createBgpProtocol } from "./bgp/io/protocol.ts";
+import { createDhcpProtocol } from "./dhcp/io/protocol.ts";
 import { readSpeakerFlags, type SpeakerFlags } from "./flags.ts";
 import { createProxyMonitor } from "./host/proxy-monitor.ts";
 import { createIpv6PrefixProtocol } from "./ipv6-prefixes/io/protocol.ts";
@@ -47,6 +48,7 @@ function createProtocols(context: ProtocolContext): readonly Protocol[] {
     layer2,
     createNftablesProtocol(context, layer2),
     createIpv6PrefixProtocol(context, layer2),
+    createDhcpProtocol(context, layer2),
   ];
 }
 

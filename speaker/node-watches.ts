@@ -8,6 +8,7 @@ import { createInformer, type InformerDeps } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
 import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
 import { type Json, parseMeta } from "../lib/model/decode.ts";
+import { DHCP_REQUESTS_ANNOTATION } from "../lib/model/dhcp.ts";
 import { REPORT_IPV6_PREFIXES_ANNOTATION } from "../lib/model/ipv6-prefixes.ts";
 import { LAYER2_GROUP_SELECTOR } from "../lib/model/layer2-group.ts";
 import { NEXT_ADDRESSES_ANNOTATION, type NextAddresses, parseNextAddresses } from "../lib/model/next-addresses.ts";
@@ -35,7 +36,9 @@ export type NodeWatchEvent =
   /** Whether markPodsNotReady is working, for which the death of any peer must be detected, not only of a holder. */
   | { readonly type: "probe-all-peers"; readonly isEnabled: boolean }
   /** Whether the controller asks for the prefixes that routers advertise. Sent only when that changes. */
-  | { readonly type: "report-ipv6-prefixes"; readonly isEnabled: boolean };
+  | { readonly type: "report-ipv6-prefixes"; readonly isEnabled: boolean }
+  /** The input of `parseDhcpRequests`. Sent only when it changes. */
+  | { readonly type: "dhcp-requests"; readonly json: string };
 
 /** Which Nodes and Leases are watched: only this node's, or all that a member of the layer 2 group needs. */
 export type WatchScope = "own" | "group";
@@ -66,9 +69,15 @@ interface ControllerLease {
   readonly nextAddresses: string;
   readonly marksPods: boolean;
   readonly asksForIpv6Prefixes: boolean;
+  readonly dhcpRequests: string;
 }
 
-const NO_CONTROLLER: ControllerLease = { nextAddresses: "", marksPods: false, asksForIpv6Prefixes: false };
+const NO_CONTROLLER: ControllerLease = {
+  nextAddresses: "",
+  marksPods: false,
+  asksForIpv6Prefixes: false,
+  dhcpRequests: "[]",
+};
 
 interface ScopedInformers {
   readonly scope: WatchScope;
@@ -191,6 +200,7 @@ export class NodeWatches {
     if (lease.marksPods !== before.marksPods) post({ type: "probe-all-peers", isEnabled: lease.marksPods });
     if (lease.asksForIpv6Prefixes !== before.asksForIpv6Prefixes)
       post({ type: "report-ipv6-prefixes", isEnabled: lease.asksForIpv6Prefixes });
+    if (lease.dhcpRequests !== before.dhcpRequests) post({ type: "dhcp-requests", json: lease.dhcpRequests });
   }
 }
 
@@ -201,6 +211,7 @@ function parseControllerLease(raw: Json): ControllerLease | undefined {
     nextAddresses: meta.annotations[NEXT_ADDRESSES_ANNOTATION] ?? "",
     marksPods: meta.annotations[MARK_PODS_ANNOTATION] === "true",
     asksForIpv6Prefixes: meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true",
+    dhcpRequests: meta.annotations[DHCP_REQUESTS_ANNOTATION] ?? NO_CONTROLLER.dhcpRequests,
   };
 }
 

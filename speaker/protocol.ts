@@ -11,8 +11,9 @@ import type { WatchScope } from "./node-watches.ts";
 import type { WatchEvent, Watches } from "./watches.ts";
 
 /**
- * What main.ts calls on layer 2, BGP, nftables and the reports of IPv6 prefixes. A protocol omits the methods that it
- * does not need. Each protocol folder has one entry point, io/protocol.ts, which main.ts calls with a ProtocolContext.
+ * What main.ts calls on layer 2, BGP, nftables, the reports of IPv6 prefixes and the DHCP client. A protocol omits the
+ * methods that it does not need. Each protocol folder has one entry point, io/protocol.ts, which main.ts calls with a
+ * ProtocolContext.
  */
 export interface Protocol {
   /** Starts the protocol's own watches. Called after the preflight checks, when the shared watches have started. */

@@ -2,6 +2,7 @@
  * The watches that all protocols share: VirtualIPs, Nodes, Leases and EndpointSlices. Objects are parsed as they
  * arrive, and each change is reported as a WatchEvent.
  */
+import { parseIp, virtualIpName } from "../lib/address/ip.ts";
 import type { Informer } from "../lib/kube/api.ts";
 import { createInformer } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
@@ -54,6 +55,12 @@ export class Watches {
   /** Call it only after the event `synced`. It cancels an unfinished change of scope. */
   setScope(scope: WatchScope): void {
     this.#nodes.setScope(scope);
+  }
+
+  /** Whether a VirtualIP has the address, whichever protocol announces it. */
+  hasVirtualIp(address: string): boolean {
+    const ip = parseIp(address);
+    return ip.ok && this.#vips.get(virtualIpName(ip.value)) !== undefined;
   }
 
   onHeartbeatEvent(event: HeartbeatEvent): void {

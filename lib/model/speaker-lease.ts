@@ -149,7 +149,7 @@ export interface SpeakerNodeInfo {
   readonly nftablesReport?: string | undefined;
   /** The serialised report of IPv6 prefixes. Absent unless the controller has asked for it. */
   readonly ipv6PrefixReport?: string | undefined;
-  /** The serialised reports of DHCP leases. Absent until this process has run a DHCP client. */
+  /** The serialised reports of DHCP leases. Absent until the controller has listed a pool with `dhcp`. */
   readonly dhcpReports?: string | undefined;
   /**
    * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through

@@ -103,6 +103,11 @@ export class Heartbeat {
     this.#addInfo({ ipv6PrefixReport });
   }
 
+  /** Takes the value of DHCP_REPORTS_ANNOTATION. */
+  setDhcpReports(dhcpReports: string): void {
+    this.#addInfo({ dhcpReports });
+  }
+
   /** Sets whether this process has ever found kube-proxy running. */
   setProxySeen(isSeen: boolean): void {
     this.#addInfo({ proxyUnseenBy: isSeen ? "" : this.#options.instance });

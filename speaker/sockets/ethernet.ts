@@ -4,6 +4,7 @@ export const ETHERNET_HEADER_BYTES = 14;
 export const ETHERNET_DESTINATION_OFFSET = 0;
 export const ETHERNET_SOURCE_OFFSET = 6;
 export const ETHER_TYPE_OFFSET = 12;
+export const ETHER_TYPE_IPV4 = 0x0800;
 export const ETHER_TYPE_ARP = 0x0806;
 export const ETHER_TYPE_IPV6 = 0x86dd;
 export const BROADCAST_MAC = "ff:ff:ff:ff:ff:ff";

@@ -110,6 +110,19 @@ export function checkSyscall(call: string, result: number): number {
   throw new BerthError("os", `${call}: ${name}${hint}`);
 }
 
+/**
+ * Calls `onReadable` from the event loop once the descriptor has data or an error, and then not again until `resume`.
+ * Call `close` before closing the descriptor.
+ */
+export function watchReadable(fd: number, onReadable: () => void): { resume(): void; close(): void } {
+  const onEvent = (): void => {
+    handle.stop();
+    onReadable();
+  };
+  const handle = koffi.node.poll(fd, { readable: true }, onEvent);
+  return { resume: () => handle.start({ readable: true }, onEvent), close: () => handle.close() };
+}
+
 const time = new Uint8Array(16);
 const timeView = new DataView(time.buffer);
 

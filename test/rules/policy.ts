@@ -13,12 +13,13 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 
-/** The speaker's ways of announcing, its nftables rules and its prefix reports. Only speaker/main.ts imports them. */
+/** The speaker's protocols (speaker/protocol.ts). Only speaker/main.ts imports them. */
 export const protocolFolders: readonly string[] = [
   "speaker/layer2",
   "speaker/bgp",
   "speaker/nftables",
   "speaker/ipv6-prefixes",
+  "speaker/dhcp",
 ];
 
 /** The top-level folders that are shipped. The others may use any installed package. */
@@ -103,7 +104,7 @@ export const shells: readonly string[] = [
   "controller/vips/holder-checker.ts",
   "controller/leader/leader-loop.ts",
   "controller/web-ui/{browser,server}.ts",
-  "speaker/{bgp,ipv6-prefixes,layer2,nftables}/io/**",
+  "speaker/{bgp,dhcp,ipv6-prefixes,layer2,nftables}/io/**",
   "cli/{commands,connect}/**",
   "cli/*/read.ts",
   "cli/{cluster/dead-nodes,cluster/read-subject,completion/complete,doctor/reachability}.ts",

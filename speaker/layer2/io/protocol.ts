@@ -4,6 +4,7 @@
  * shutdown.
  */
 
+import type { DhcpPoolRequest } from "../../../lib/model/dhcp.ts";
 import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { uplinkTargets } from "../../eligibility/uplink.ts";
 import { startUplinkMonitor } from "../../host/uplink-monitor.ts";
@@ -13,6 +14,7 @@ import type { Protocol, ProtocolContext } from "../../protocol.ts";
 import { exitImmediately } from "../../sockets/libc.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
+import { type DhcpRole, findDhcpRole } from "../node/dhcp-client.ts";
 import type { SpeakerState } from "../node/state.ts";
 import { FramePort } from "../worker/frame-port.ts";
 import { heartbeatEventToInputs } from "./heartbeat-inputs.ts";
@@ -72,6 +74,10 @@ export class Layer2Protocol implements Protocol {
 
   get links(): readonly Link[] {
     return this.#speaker.links;
+  }
+
+  findDhcpRole(pool: DhcpPoolRequest): DhcpRole | undefined {
+    return findDhcpRole(this.state, pool);
   }
 
   /** Adds a listener that is called after each step of the main loop. */

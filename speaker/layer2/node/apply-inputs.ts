@@ -112,6 +112,7 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       batch.shutdownRequested = true;
       break;
     case "report-ipv6-prefixes":
+    case "dhcp-requests":
     case "tick":
       break;
     default:

@@ -1,0 +1,238 @@
+/**
+ * The pure state machine of a node's DHCP client. It runs one machine per lease (lease.ts), paces their messages,
+ * releases the leases that are no longer wanted, and decides when to report.
+ */
+import type { DhcpLease, DhcpReport, DhcpRequest } from "../../lib/model/dhcp.ts";
+import {
+  createTokenBucket,
+  refill,
+  spendTokens,
+  type TokenBucket,
+  tokensAvailableAt,
+} from "../../lib/rate/token-bucket.ts";
+import { drawRandom } from "../../lib/runtime/random.ts";
+import {
+  applyReply,
+  type ClientInterface,
+  createLeaseState,
+  decline,
+  isExpectedReply,
+  isLastAttempt,
+  type LeaseState,
+  mustDecline,
+  sendNext,
+  timeOut,
+  toReport,
+  updateRequest,
+} from "./lease.ts";
+import type { ClientMessage, ServerMessage } from "./packet.ts";
+
+/** Renews 256 leases in 25 s after a take-over. */
+const MESSAGES_PER_SECOND = 10;
+const MESSAGES_BURST = 16;
+/** Kea withholds a declined address for a day. This allows 56 declines in that time, for all leases together. */
+const DECLINES_PER_SECOND = 1 / 1_800;
+const DECLINES_BURST = 8;
+/** A lease whose address a VirtualIP still has after this long is left to expire, as when its pool became static. */
+const RELEASE_WAIT_MS = 60_000;
+/** A report in which only the ends of leases have changed waits this long after the previous one. */
+const RENEWAL_REPORT_MS = 5_000;
+
+interface Release {
+  readonly interface: string;
+  readonly lease: DhcpLease;
+  readonly untilMs: number;
+}
+
+export interface ClientState {
+  /** By MAC. At most DHCP_LEASES_MAX. */
+  readonly leases: ReadonlyMap<string, LeaseState>;
+  /** By MAC, the leases that have left the controller's list in the last RELEASE_WAIT_MS. */
+  readonly releases: ReadonlyMap<string, Release>;
+  readonly messageTokens: TokenBucket;
+  readonly declineTokens: TokenBucket;
+  /** A DISCOVER has timed out since the last OFFER. */
+  readonly isServerSilent: boolean;
+  readonly reports: readonly DhcpReport[];
+  readonly reportedMs: number;
+  readonly random: number;
+}
+
+export type ClientInput =
+  /** `own` are the requests for which this node is the client, and `listed` the MACs of all requests. */
+  | {
+      readonly type: "requests";
+      readonly own: readonly { readonly request: DhcpRequest; readonly interface: ClientInterface }[];
+      readonly listed: ReadonlySet<string>;
+    }
+  | { readonly type: "reply"; readonly interface: string; readonly reply: ServerMessage }
+  | { readonly type: "tick" };
+
+type ClientEffect =
+  | { readonly type: "send"; readonly interface: string; readonly message: ClientMessage }
+  | { readonly type: "report"; readonly reports: readonly DhcpReport[] };
+
+interface ClientContext {
+  readonly now: number;
+  readonly wallMs: number;
+  readonly hasVirtualIp: (address: string) => boolean;
+}
+
+interface ClientStep {
+  readonly state: ClientState;
+  readonly effects: readonly ClientEffect[];
+  readonly wakeAt: number | undefined;
+}
+
+/** The copy of the state that one step changes. */
+type Draft = { -readonly [K in keyof ClientState]: ClientState[K] } & {
+  leases: Map<string, LeaseState>;
+  releases: Map<string, Release>;
+};
+
+export function createClient(seed: number, now: number): ClientState {
+  return {
+    leases: new Map(),
+    releases: new Map(),
+    messageTokens: createTokenBucket(MESSAGES_PER_SECOND, MESSAGES_BURST, now),
+    declineTokens: createTokenBucket(DECLINES_PER_SECOND, DECLINES_BURST, now),
+    isServerSilent: false,
+    reports: [],
+    reportedMs: Number.NEGATIVE_INFINITY,
+    random: seed,
+  };
+}
+
+/** Whether the reply can change the state. Most replies on a LAN are for other hosts. */
+export function expectsReply({ leases }: ClientState, name: string, reply: ServerMessage, now: number): boolean {
+  const lease = leases.get(reply.mac);
+  return lease?.interface.name === name && isExpectedReply(lease, reply, now);
+}
+
+export function stepClient(before: ClientState, input: ClientInput, context: ClientContext): ClientStep {
+  const { now } = context;
+  const state: Draft = { ...before, leases: new Map(before.leases), releases: new Map(before.releases) };
+  const effects: ClientEffect[] = [];
+  if (input.type === "requests") applyRequests(state, input, now);
+  if (input.type === "reply" && expectsReply(state, input.interface, input.reply, now)) {
+    const lease = applyReply(state.leases.get(input.reply.mac) as LeaseState, input.reply, draw(state), context);
+    state.leases.set(input.reply.mac, lease);
+    if (lease.phase === "request") state.isServerSilent = false;
+  }
+  applyTimeouts(state, now);
+  const wakeAt = Math.min(
+    sendDeclines(state, effects, now),
+    sendReleases(state, effects, context),
+    sendRequests(state, effects, now),
+    report(state, effects, now),
+  );
+  return { state, effects, wakeAt: Number.isFinite(wakeAt) ? wakeAt : undefined };
+}
+
+function applyRequests(state: Draft, { own, listed }: Extract<ClientInput, { type: "requests" }>, now: number): void {
+  const before = state.leases;
+  state.leases = new Map();
+  for (const { request, interface: iface } of own) {
+    const known = before.get(request.mac);
+    const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now);
+    state.leases.set(request.mac, lease);
+  }
+  for (const [mac, { lease, interface: iface }] of before)
+    if (lease !== undefined && !listed.has(mac))
+      state.releases.set(mac, { interface: iface.name, lease, untilMs: now + RELEASE_WAIT_MS });
+  for (const mac of listed) state.releases.delete(mac);
+}
+
+function applyTimeouts(state: Draft, now: number): void {
+  for (const [mac, lease] of state.leases) {
+    if (lease.attempts === 0 || now < lease.dueMs) continue;
+    if (lease.phase === "discover") state.isServerSilent = true;
+    if (isLastAttempt(lease)) state.leases.set(mac, timeOut(lease, draw(state), now));
+  }
+}
+
+/** A lease that must wait for its DECLINE is still renewed. This and the next functions return when they are next due. */
+function sendDeclines(state: Draft, effects: ClientEffect[], now: number): number {
+  for (const [mac, lease] of state.leases) {
+    if (!mustDecline(lease)) continue;
+    const allowedMs = tokensAvailableAt(state.declineTokens, 1);
+    if (now < allowedMs) return allowedMs;
+    state.declineTokens = spendTokens(refill(state.declineTokens, now), 1);
+    send(state, effects, lease.interface.name, giveUp(state, "decline", mac, lease.lease as DhcpLease), now);
+    state.leases.set(mac, decline(lease, now));
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+function sendReleases(state: Draft, effects: ClientEffect[], { now, hasVirtualIp }: ClientContext): number {
+  for (const [mac, { interface: name, lease, untilMs }] of state.releases) {
+    if (now < untilMs) {
+      if (hasVirtualIp(lease.address)) continue;
+      const allowedMs = tokensAvailableAt(state.messageTokens, 1);
+      if (now < allowedMs) return allowedMs;
+      send(state, effects, name, giveUp(state, "release", mac, lease), now);
+    }
+    state.releases.delete(mac);
+  }
+  return Math.min(...state.releases.values().map(({ untilMs }) => untilMs));
+}
+
+function giveUp(state: Draft, type: "decline" | "release", mac: string, { address, server }: DhcpLease): ClientMessage {
+  return { type, xid: Math.floor(draw(state) * 2 ** 32), mac, address, server };
+}
+
+/**
+ * Sends the due messages, oldest first. The REQUEST for an offer does not wait for a token.
+ *
+ * Only one lease at a time looks for an address. While dnsmasq or udhcpd checks that an address is free, it serves no
+ * other client, so a burst of DISCOVERs would stall the LAN's DHCP. A silent server lifts this limit, so that leases
+ * that it ignores do not hold up the others.
+ */
+function sendRequests(state: Draft, effects: ClientEffect[], now: number): number {
+  const isAcquiring = ({ phase, attempts }: LeaseState) =>
+    phase === "request" || (phase === "discover" && attempts > 0);
+  let wakeAt = Number.POSITIVE_INFINITY;
+  let isBusy = state.leases.values().some(isAcquiring);
+  for (const [mac, lease] of [...state.leases].sort(([, left], [, right]) => left.dueMs - right.dueMs)) {
+    if (lease.phase === "discover" && lease.attempts === 0 && isBusy && !state.isServerSilent) continue;
+    const isPaced = lease.phase !== "request" && !isLastAttempt(lease);
+    let dueMs = isPaced ? Math.max(lease.dueMs, tokensAvailableAt(state.messageTokens, 1)) : lease.dueMs;
+    if (now >= dueMs) {
+      const [sent, message] = sendNext(lease, draw(state), now);
+      state.leases.set(mac, sent);
+      send(state, effects, lease.interface.name, message, now);
+      isBusy ||= isAcquiring(sent);
+      dueMs = sent.dueMs;
+    }
+    wakeAt = Math.min(wakeAt, dueMs);
+  }
+  return wakeAt;
+}
+
+function send(state: Draft, effects: ClientEffect[], name: string, message: ClientMessage, now: number): void {
+  state.messageTokens = spendTokens(refill(state.messageTokens, now), 1);
+  effects.push({ type: "send", interface: name, message });
+}
+
+function report(state: Draft, effects: ClientEffect[], now: number): number {
+  const leases = [...state.leases.values()];
+  const reports = leases.flatMap((lease) => toReport(lease, now) ?? []);
+  const expiryMs = Math.min(...leases.map(({ endMs }) => endMs).filter((endMs) => endMs > now));
+  if (JSON.stringify(reports) === JSON.stringify(state.reports)) return expiryMs;
+  const dueMs = state.reportedMs + RENEWAL_REPORT_MS;
+  if (now < dueMs && withoutEnds(reports) === withoutEnds(state.reports)) return Math.min(dueMs, expiryMs);
+  state.reports = reports;
+  state.reportedMs = now;
+  effects.push({ type: "report", reports });
+  return expiryMs;
+}
+
+export function withoutEnds(reports: readonly DhcpReport[]): string {
+  return JSON.stringify(reports.map((entry) => ({ ...entry, end: undefined })));
+}
+
+function draw(state: Draft): number {
+  const { value, next } = drawRandom(state.random);
+  state.random = next;
+  return value;
+}
