@@ -52,7 +52,7 @@ const POOL_REQUEST_FIELDS = {
   pool: field.required(field.text),
   /** The nodes and interfaces that may run the client. */
   l2: field.object(L2_FIELDS),
-  requests: field.list(field.object(REQUEST_FIELDS)),
+  requests: field.required(field.optional(field.list(field.object(REQUEST_FIELDS)))),
 };
 export type DhcpPoolRequest = field.Values<typeof POOL_REQUEST_FIELDS>;
 
@@ -84,9 +84,9 @@ export function serializeDhcpRequests(pools: readonly DhcpPoolRequest[]): string
 
 /** Returns undefined if any part is invalid, because a client would release the leases of a skipped entry. */
 export function parseDhcpRequests(text: string): readonly DhcpPoolRequest[] | undefined {
-  const raw = parseJson(text);
-  const pools = Array.isArray(raw) ? field.list(field.object(POOL_REQUEST_FIELDS)).parse(raw) : field.INVALID;
-  if (pools === field.INVALID) return undefined;
+  const pools = field.list(field.object(POOL_REQUEST_FIELDS)).parse(parseJson(text));
+  // Text that is not a JSON list parses as an empty list too.
+  if (pools === field.INVALID || (pools.length === 0 && text !== "[]")) return undefined;
   return pools.flatMap(({ requests }) => requests).length > DHCP_LEASES_MAX ? undefined : pools;
 }
 
