@@ -33,7 +33,7 @@ test("a staleness check relists Leases or everything, except lists in progress; 
   expect(lists()).toEqual(all);
 });
 
-test("the controller's request for IPv6 prefixes is reported when it begins, and ends when the speaker leaves the group", async () => {
+test("the controller's requests are reported when they begin, and end when the speaker leaves the group", async () => {
   const [api, time] = [new FakeApi(), new FakeTime()];
   const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };
   const events: NodeWatchEvent[] = [];
@@ -45,7 +45,7 @@ test("the controller's request for IPv6 prefixes is reported when it begins, and
   const metadata = {
     ...{ name: "berth-controller", namespace: "berth", resourceVersion: "9" },
     labels: { "berth.dev/component": "controller" },
-    annotations: { "berth.dev/report-ipv6-prefixes": "true" },
+    annotations: { "berth.dev/report-ipv6-prefixes": "true", "berth.dev/dhcp-requests": "[1]" },
   };
   for (const scope of ["group", "own"] as const) {
     watches.setScope(scope);
@@ -53,6 +53,9 @@ test("the controller's request for IPv6 prefixes is reported when it begins, and
       const items = scope === "group" && call.path.endsWith("leases") ? [{ metadata }] : [];
       await call.answer({ metadata: { resourceVersion: "10" }, items });
     }
-    expect(events.splice(0)).toEqual([{ type: "report-ipv6-prefixes", isEnabled: scope === "group" }]);
+    expect(events.splice(0)).toEqual([
+      { type: "report-ipv6-prefixes", isEnabled: scope === "group" },
+      { type: "dhcp-requests", json: scope === "group" ? "[1]" : "[]" },
+    ]);
   }
 });
