@@ -63,7 +63,7 @@ const REPORT_FIELDS = {
   /**
    * - Bound: the server acknowledged the latest request.
    * - NoOffer: there is no lease yet, and no server has offered one.
-   * - Refused: a server sent a NAK or an unusable offer, and there has been no lease since.
+   * - Refused: a NAK, an unusable offer, an ignored REQUEST or a DECLINE, and there has been no lease since.
    * - NoReply: renewals go unanswered, but the lease has not ended.
    * - Expired: the lease ended without a renewal.
    */

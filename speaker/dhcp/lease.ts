@@ -53,7 +53,7 @@ export interface LeaseState {
   readonly failures: number;
   /** The number of declines since the controller last accepted an address. */
   readonly declines: number;
-  /** The latest NAK, unusable reply or decline since the last ACK. It is reported only once an exchange has failed. */
+  /** A NAK, unusable reply, ignored REQUEST or decline since the last ACK. Reported if `result` is "failed". */
   readonly refusal?: string | undefined;
   /** The result of the last exchange; undefined during the first. */
   readonly result?: "bound" | "failed";
@@ -98,7 +98,10 @@ export function isLastAttempt({ attempts }: LeaseState): boolean {
 
 /** Ends a phase whose last message got no reply. */
 export function timeOut(state: LeaseState, random: number, now: number): LeaseState {
-  return state.phase === "renew" ? enter({ ...state, result: "failed" }, "discover", now) : backOff(state, random, now);
+  const { phase, offer } = state;
+  if (phase === "renew") return enter({ ...state, result: "failed" }, "discover", now);
+  const refusal = state.refusal ?? (offer && `${offer.server} ignored the REQUEST for ${offer.address}`);
+  return backOff({ ...state, refusal }, random, now);
 }
 
 function backOff(state: LeaseState, random: number, now: number): LeaseState {
@@ -138,12 +141,21 @@ export function applyReply(
   const problem = findProblem(reply, state.interface);
   // A better reply may follow.
   if (problem !== undefined) return { ...state, refusal: `${server} sent an unusable lease: ${problem}` };
-  if (type === "offer") return { ...enter(state, "request", now), offer: { address, server } };
+  if (type === "offer")
+    return { ...enter(state, "request", now), offer: { address: addressToRequest(state, reply), server } };
   const seconds = Math.min(reply.seconds, LEASE_MAX_SECONDS);
   const end = new Date(wallMs + seconds * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
   const bound = { ...state, lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
   const dueMs = now + Math.min(seconds * 500, RENEW_MAX_MS);
   return enter({ ...bound, result: "bound", failures: 0, refusal: undefined }, "renew", dueMs);
+}
+
+/**
+ * Requests the old address, whatever its server offers, until that server has refused it. A dnsmasq that has lost its
+ * leases offers another address if the old one replies to a ping, which a Service's address may do, but still grants it.
+ */
+function addressToRequest({ lease, refusal }: LeaseState, offer: ServerMessage): string {
+  return refusal === undefined && offer.server === lease?.server ? lease.address : offer.address;
 }
 
 function findProblem({ type, address, server, seconds }: ServerMessage, iface: ClientInterface): string | undefined {

@@ -72,6 +72,23 @@ test("after a NAK, takes its own server's new address without reporting the refu
   expect(lan.published.flat()).toMatchObject([{ state: "Bound", lease: { address: OTHER.address } }]);
 });
 
+test.each<[string, Partial<ServerMessage> | undefined, string]>([
+  ["grants", {}, LEASE.address],
+  ["refuses", { type: "nak" }, OTHER.address],
+  ["ignores", undefined, OTHER.address],
+])(
+  "a server that lost its leases offers another address, and %s a REQUEST for the old one",
+  async (_, reply, address) => {
+    const lan = new FakeLan((message) => {
+      if (message.type === "discover" || message.address === OTHER.address) return { address: OTHER.address };
+      return message.server === undefined ? undefined : reply;
+    });
+    await lan.request(HELD);
+    await lan.run(30);
+    expect(lan.reports).toMatchObject([{ state: "Bound", lease: { address } }]);
+  },
+);
+
 test("backs off if the server refuses its own offers, and quotes it", async () => {
   const lan = new FakeLan(({ type }) => (type === "request" ? { type: "nak", text: "no" } : {}));
   await lan.request(WEB);

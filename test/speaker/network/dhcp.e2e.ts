@@ -76,12 +76,15 @@ test("gets, renews, regains, declines and releases a lease", async () => {
   expect((await nextReport("Bound"))?.lease).toEqual(lease);
   await expectLogged(`DHCPACK(eth0) ${lease?.address} ${WEB.mac} shop`);
 
-  // A server that has lost its leases ignores the renewal.
+  // A server that has lost its leases ignores the renewal. It then offers another address, because the old one replies
+  // to its ping, as it does with kube-proxy in IPVS mode.
+  run(`ip -n ${NODE_NS} addr add ${lease?.address}/32 dev lo`);
   await startServer();
   await restartAgent();
   request({ ...WEB, lease });
   await nextReport("NoReply");
   expect((await nextReport("Bound"))?.lease).toEqual(lease);
+  expect(serverLog).not.toContain(`DHCPOFFER(eth0) ${lease?.address}`);
 
   await startServer("--dhcp-authoritative", `--dhcp-host=${WEB.mac},${RESERVED}`);
   await restartAgent();
