@@ -3,13 +3,11 @@
  * the hosts configure themselves by SLAAC. Each router has its own namespace on the switch. Both programs keep their
  * default intervals.
  */
-import { inNamespace, run, runOrThrow } from "../host/run.ts";
+import { inNamespace, runOrThrow } from "../host/run.ts";
 import type { Lab } from "../lab.ts";
 import { batch, setSysctls } from "../network/network.ts";
-import type { Spawned } from "../network/spawned.ts";
-import { bridgeName, prefix as labPrefix, switchNamespace } from "../plan.ts";
 import { unpackedPackages } from "../toolchain/packages.ts";
-import { Installation } from "./routers/installation.ts";
+import { RouterHost } from "./router-host.ts";
 
 export const HOME_ROUTER_KINDS = ["radvd", "dnsmasq"] as const;
 export type HomeRouterKind = (typeof HOME_ROUTER_KINDS)[number];
@@ -36,53 +34,21 @@ function radvdConfig(prefixes: readonly string[], withdrawn: readonly string[]):
 const DNSMASQ_CONFIG = "port=0\ninterface=eth0\nleasefile-ro\nenable-ra\ndhcp-range=::,constructor:eth0,ra-only\n";
 
 class HomeRouter {
-  readonly #number: number;
   readonly #kind: HomeRouterKind;
-  readonly #lab: Lab;
-  readonly #namespace: string;
-  readonly #port: string;
-  readonly #installation: Installation;
-  #daemon: Spawned | undefined;
+  readonly #host: RouterHost;
   #prefixes: readonly string[] = [];
 
-  /** @param number 1 to 9 */
-  constructor(lab: Lab, kind: HomeRouterKind, number: number, tree: string) {
-    this.#number = number;
+  constructor(kind: HomeRouterKind, host: RouterHost) {
     this.#kind = kind;
-    this.#lab = lab;
-    this.#namespace = `${labPrefix}r${number}`;
-    this.#port = `v-r${number}`;
-    this.#installation = new Installation(tree, this.#namespace, (argv) => this.#spawn(argv));
-  }
-
-  /** Enters the router's namespace from the switch's, so that the process ends with an interrupted lab. */
-  #spawn(argv: readonly string[]): Spawned {
-    return this.#lab.spawn("switch", inNamespace(this.#namespace, argv));
-  }
-
-  /** Creates the namespace and its link to the switch. */
-  async connect(): Promise<void> {
-    await runOrThrow(["ip", "netns", "add", this.#namespace]);
-    await setSysctls(this.#namespace, { "ipv6/conf/all/forwarding": "1", "ipv6/conf/default/accept_dad": "0" });
-    await batch(switchNamespace, [
-      `link add ${this.#port} type veth peer name eth0 address 02:be:00:00:02:0${this.#number} netns ${this.#namespace}`,
-      `link set ${this.#port} master ${bridgeName} up`,
-    ]);
-  }
-
-  async #bringUp(): Promise<void> {
-    await batch(this.#namespace, ["link set lo up", "link set eth0 up"]);
-    const show = ["ip", "-n", this.#namespace, "-6", "addr", "show", "dev", "eth0", "-tentative"];
-    await this.#lab.waitUntil("the router's link-local address", async () => (await runOrThrow(show)).includes("fe80"));
+    this.#host = host;
   }
 
   /** Starts or restarts the daemon, which then omits any earlier prefix from its RAs, as after a power cut. */
   async boot(...prefixes: readonly string[]): Promise<void> {
-    await this.#kill();
-    await this.#bringUp();
+    await this.#host.killDaemon();
+    await this.#host.bringUp();
     await this.#setAddresses(prefixes);
-    const daemon = this.#spawn(this.#configure());
-    this.#daemon = daemon;
+    const daemon = this.#host.startDaemon(this.#configure());
     await daemon.until(`${this.#kind} to start`, ({ stderr }) => stderr.includes("started"));
   }
 
@@ -92,32 +58,20 @@ class HomeRouter {
     await this.#setAddresses(prefixes);
     if (this.#kind === "dnsmasq") return;
     this.#configure(withdrawn);
-    this.#daemon?.signal("SIGHUP");
+    this.#host.signalDaemon("SIGHUP");
   }
 
   /** Takes the router down without a final RA, until the next `boot`. */
   async powerOff(): Promise<void> {
-    await this.#kill();
-    await batch(this.#namespace, ["link set eth0 down"]);
+    await this.#host.killDaemon();
+    await batch(this.#host.namespace, ["link set eth0 down"]);
     // The kernel removes the IPv6 addresses of a link that goes down.
     this.#prefixes = [];
   }
 
-  async remove(): Promise<void> {
-    await this.#kill();
-    await run(["ip", "-n", switchNamespace, "link", "delete", this.#port]);
-    await run(["ip", "netns", "delete", this.#namespace]);
-    await this.#installation.remove();
-  }
-
-  async #kill(): Promise<void> {
-    await this.#daemon?.stop("SIGKILL");
-    this.#daemon = undefined;
-  }
-
   async #setAddresses(prefixes: readonly string[]): Promise<void> {
-    const own = (prefix: string) => `${addressIn(prefix, `::${this.#number}`)}/64 dev eth0`;
-    await batch(this.#namespace, [
+    const own = (prefix: string) => `${addressIn(prefix, `::${this.#host.number}`)}/64 dev eth0`;
+    await batch(this.#host.namespace, [
       ...this.#prefixes.filter((prefix) => !prefixes.includes(prefix)).map((prefix) => `addr del ${own(prefix)}`),
       ...prefixes
         .filter((prefix) => !this.#prefixes.includes(prefix))
@@ -128,7 +82,7 @@ class HomeRouter {
 
   /** Writes the configuration file, and returns the daemon's command line. */
   #configure(withdrawn: readonly string[] = []): string[] {
-    const installation = this.#installation;
+    const { installation } = this.#host;
     if (this.#kind === "dnsmasq") {
       const file = installation.write("dnsmasq.conf", DNSMASQ_CONFIG);
       return installation.program("usr/sbin/dnsmasq", "--no-daemon", `--conf-file=${file}`);
@@ -141,7 +95,7 @@ class HomeRouter {
 
 export class HomeNetwork {
   readonly #lab: Lab;
-  #routers: HomeRouter[] = [];
+  #hosts: RouterHost[] = [];
   /** The nodes' accept_ra before `acceptAdvertisements`, by namespace. */
   readonly #acceptRaBefore = new Map<string, string>();
 
@@ -158,12 +112,16 @@ export class HomeNetwork {
     }
   }
 
+  async #addHost(tree: string): Promise<RouterHost> {
+    const host = new RouterHost(this.#lab, this.#hosts.length + 1, tree);
+    this.#hosts.push(host);
+    await host.connect();
+    return host;
+  }
+
   /** Connects a router that advertises these /64 prefixes. */
   async addRouter(kind: HomeRouterKind, ...prefixes: readonly string[]): Promise<HomeRouter> {
-    const tree = await unpackedPackages("home-routers", PACKAGES);
-    const router = new HomeRouter(this.#lab, kind, this.#routers.length + 1, tree);
-    this.#routers.push(router);
-    await router.connect();
+    const router = new HomeRouter(kind, await this.#addHost(await unpackedPackages("home-routers", PACKAGES)));
     await router.boot(...prefixes);
     return router;
   }
@@ -178,8 +136,8 @@ export class HomeNetwork {
 
   /** Removes the routers, and restores the hosts' sysctls, addresses and routes. The network can then be used again. */
   async reset(): Promise<void> {
-    for (const router of this.#routers) await router.remove();
-    this.#routers = [];
+    for (const host of this.#hosts) await host.remove();
+    this.#hosts = [];
     for (const [namespace, value] of this.#acceptRaBefore) await setSysctls(namespace, { [ACCEPT_RA]: value });
     this.#acceptRaBefore.clear();
     const { controlPlane, nodes, clients } = this.#lab;
