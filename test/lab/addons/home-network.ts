@@ -1,12 +1,13 @@
 /**
  * Turns the lab's segment into a home network, in which Debian's radvd or dnsmasq sends router advertisements (RAs) and
  * the hosts configure themselves by SLAAC. Each router has its own namespace on the switch. Both programs keep their
- * default intervals.
+ * default intervals. DHCP servers join in the same way.
  */
 import { inNamespace, runOrThrow } from "../host/run.ts";
 import type { Lab } from "../lab.ts";
 import { batch, setSysctls } from "../network/network.ts";
 import { unpackedPackages } from "../toolchain/packages.ts";
+import { DhcpServer, type DhcpServerKind, type DhcpSettings, dhcpPrograms } from "./dhcp-server.ts";
 import { RouterHost } from "./router-host.ts";
 
 export const HOME_ROUTER_KINDS = ["radvd", "dnsmasq"] as const;
@@ -124,6 +125,12 @@ export class HomeNetwork {
     const router = new HomeRouter(kind, await this.#addHost(await unpackedPackages("home-routers", PACKAGES)));
     await router.boot(...prefixes);
     return router;
+  }
+
+  async addDhcpServer(kind: DhcpServerKind, settings?: Partial<DhcpSettings>): Promise<DhcpServer> {
+    const server = new DhcpServer(kind, await this.#addHost(await dhcpPrograms()));
+    await server.start(settings);
+    return server;
   }
 
   /** Waits until every node has finished duplicate address detection for an address in the prefix. */

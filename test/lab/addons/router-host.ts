@@ -13,24 +13,27 @@ export class RouterHost {
   readonly mac: string;
   readonly installation: Installation;
   readonly #port: string;
+  readonly #launcher: readonly string[];
   #daemon: Spawned | undefined;
 
   /**
    * @param number 1 to 9
    * @param tree The unpacked packages.
+   * @param launcher A command that the daemon runs under.
    */
-  constructor(lab: Lab, number: number, tree: string) {
+  constructor(lab: Lab, number: number, tree: string, launcher: readonly string[] = []) {
     this.lab = lab;
     this.number = number;
     this.namespace = `${prefix}r${number}`;
     this.mac = `02:be:00:00:02:0${number}`;
+    this.#launcher = launcher;
     this.#port = `v-r${number}`;
     this.installation = new Installation(tree, this.namespace, (argv) => this.#spawn(argv));
   }
 
   /** Enters the router's namespace from the switch's, so that the process ends with an interrupted lab. */
   #spawn(argv: readonly string[]): Spawned {
-    return this.lab.spawn("switch", inNamespace(this.namespace, argv));
+    return this.lab.spawn("switch", inNamespace(this.namespace, [...this.#launcher, ...argv]));
   }
 
   /** Creates the namespace and its link to the switch. eth0 stays down. */

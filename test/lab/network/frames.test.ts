@@ -42,6 +42,16 @@ describe("decoding a captured frame", () => {
     });
   });
 
+  test("a DHCP message whose type follows padding and another option", () => {
+    const bytes = Buffer.alloc(342);
+    bytes.write("0800", 12, "hex");
+    bytes[23] = 17;
+    bytes.write("00430044", 34, "hex");
+    bytes.write("02aabbccddee", 70, "hex");
+    bytes.write("00330435353535350102ff", 282, "hex");
+    expect(decodeFrame({ timeMs: 1, bytes }).dhcp).toEqual({ type: "OFFER", clientMac: "02:aa:bb:cc:dd:ee" });
+  });
+
   test("a neighbour solicitation", () => {
     expect(decodeFrame(frame(recorded.solicitation)).nd).toEqual({
       kind: "solicitation",

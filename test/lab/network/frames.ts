@@ -65,7 +65,15 @@ export interface DecodedFrame {
     /** From the first source (1) or target (2) link-layer address option. */
     readonly linkLayerAddress?: string;
   };
+  readonly dhcp?: {
+    readonly type: (typeof DHCP_TYPES)[number];
+    /** `chaddr` */
+    readonly clientMac: string;
+  };
 }
+
+/** The values of option 53, from 1 on (RFC 2132 section 9.6). */
+const DHCP_TYPES = ["DISCOVER", "OFFER", "REQUEST", "DECLINE", "ACK", "NAK", "RELEASE"] as const;
 
 function mac(bytes: Uint8Array, at: number): string {
   return Array.from(bytes.subarray(at, at + 6), (byte) => byte.toString(16).padStart(2, "0")).join(":");
@@ -119,12 +127,22 @@ function ndOf(bytes: Uint8Array): DecodedFrame["nd"] | undefined {
   };
 }
 
+/** DHCP without IP options (RFC 2131 section 2): Ethernet 14, IPv4 20, UDP 8, and 240 bytes before the options. */
+function dhcpOf(bytes: Uint8Array): DecodedFrame["dhcp"] | undefined {
+  if (bytes[23] !== 17 || bytes[36] !== 0 || (bytes[37] !== 67 && bytes[37] !== 68)) return undefined;
+  let at = 282;
+  while (at < bytes.length && bytes[at] !== 53) at += bytes[at] === 0 ? 1 : 2 + (bytes[at + 1] ?? 0);
+  const type = DHCP_TYPES[(bytes[at + 2] ?? 0) - 1];
+  return type === undefined ? undefined : { type, clientMac: mac(bytes, 70) };
+}
+
 /** Decodes as much of a frame as the tests need. */
 export function decodeFrame(frame: CapturedFrame): DecodedFrame {
   const { bytes, timeMs } = frame;
   const etherType = (bytes[12] ?? 0) * 256 + (bytes[13] ?? 0);
   const arp = etherType === 0x0806 ? arpOf(bytes) : undefined;
   const nd = etherType === 0x86dd ? ndOf(bytes) : undefined;
+  const dhcp = etherType === 0x0800 ? dhcpOf(bytes) : undefined;
   return {
     timeMs,
     source: mac(bytes, 6),
@@ -132,5 +150,6 @@ export function decodeFrame(frame: CapturedFrame): DecodedFrame {
     etherType,
     ...(arp === undefined ? {} : { arp }),
     ...(nd === undefined ? {} : { nd }),
+    ...(dhcp === undefined ? {} : { dhcp }),
   };
 }
