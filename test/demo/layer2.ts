@@ -5,31 +5,7 @@
 import { type Berth, target } from "../e2e/berth.ts";
 import { example } from "../e2e/manifests.ts";
 import { curl, heading, log, show, suggestCommands } from "./common.ts";
-import { runPodsOnOtherNodes } from "./pods.ts";
-
-async function failover(berth: Berth, address: string): Promise<void> {
-  const holder = await berth.holder(address);
-  await runPodsOnOtherNodes(berth, holder);
-  heading(`Failover: ${holder} announces ${address}. Disconnecting it while c1 opens a connection every 10 ms`);
-  const client = berth.lab.connect("c1", target(address));
-  await client.untilOk(100);
-  await curl(berth.lab, "c1", address);
-  await berth.lab.pullCable(holder);
-  log(`disconnected ${holder} from the network`);
-  const next = await berth.holder(address, (node) => node !== holder, 60_000);
-  log(`${next} took over ${address}`);
-  await client.untilOk(100, 60_000);
-  const summary = await client.finish();
-  await curl(berth.lab, "c1", address);
-  await show(berth, "get", "vip");
-  console.log(
-    `\nThe longest outage that the client saw was ${Math.round(summary.longestGapMs)} ms. ` +
-      `${summary.failed} of ${summary.attempts} new connections failed during the failover.`,
-  );
-  await berth.lab.plugCable(holder);
-  await berth.kubectl("uncordon", holder);
-  log(`reconnected ${holder}; the address stays on ${next}`);
-}
+import { failover } from "./failover.ts";
 
 export async function demoLayer2(berth: Berth): Promise<void> {
   log("applying examples/first-pool.yaml and examples/first-service.yaml, with the lab's subnets and image");
