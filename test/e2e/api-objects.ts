@@ -38,9 +38,14 @@ export interface HolderRecord {
 
 export interface VipObject {
   readonly metadata: { readonly name: string; readonly uid: string };
-  readonly spec: { readonly address: string; readonly services: readonly { namespace: string; name: string }[] };
+  readonly spec: {
+    readonly address: string;
+    readonly services: readonly { namespace: string; name: string }[];
+    readonly dhcp?: { readonly mac: string; readonly server: string };
+  };
   readonly status?: {
     readonly holder?: HolderRecord;
+    readonly dhcp?: { readonly leaseEnd: string; readonly node: string };
     readonly conditions?: readonly ConditionObject[];
   };
 }

@@ -1,19 +1,22 @@
 /** Applies the files in examples/ with the lab's subnets and image, and checks what their comments claim. */
 import { readdirSync, readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "@jest/globals";
+import { HomeNetwork } from "../lab/addons/home-network.ts";
 import { target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { example, examplesDir, service } from "./manifests.ts";
 
-const SERVICES = ["shop", "shop-admin", "mail", "dns", "hello", "hello-node-port"];
+const SERVICES = ["shop", "shop-admin", "shop-lan", "shop-public", "mail", "dns", "hello", "hello-node-port"];
 
 const { lab, berth, onCleanUp } = useTenant("team-shop");
+const network = new HomeNetwork(lab);
 
 beforeAll(async () => {
   await berth.apply(...example("first-pool"), ...example("shop"));
   for (const name of ["shop", "shop-admin"]) await berth.rollout(name);
 }, 600_000);
 
+onCleanUp(() => network.reset());
 onCleanUp(() => lab.kubectl(["delete", "service,deployment", ...SERVICES, "--ignore-not-found"]));
 
 /** Connects a few times, and returns which pods replied and which client address they saw. */
@@ -87,6 +90,27 @@ test("preferred-nodes: the preferred node holds the address", async () => {
     await berth.kubectl("delete", "service", "edge");
     await berth.kubectl("label", "node", "n2", "edge-");
   }
+}, 60_000);
+
+test("dhcp: leases an address under the name shop", async () => {
+  const server = await network.addDhcpServer("dnsmasq");
+  await berth.apply(...example("dhcp"));
+  const address = await berth.address("shop-lan");
+  expect(await server.resolve("shop")).toBe(address);
+  await berth.expectReachable(address);
+}, 60_000);
+
+test("dynamic-ipv6: gets its suffix in the router's prefix", async () => {
+  // The example's IPv4 range is also that of the first pool.
+  await berth.deleteServices("team-shop");
+  await berth.kubectl("delete", "service", ...SERVICES, "--ignore-not-found");
+  await berth.kubectl("delete", "ippool", "--all", "--timeout=30s");
+  await network.acceptAdvertisements();
+  await network.addRouter("radvd", "2001:db8:a:1::/64");
+  await berth.apply(...example("dynamic-ipv6"));
+  const addresses = await berth.addresses("shop-public", 2);
+  expect(addresses).toEqual(["10.99.0.200", "2001:db8:a:1::1:53"]);
+  await berth.expectReachable(...addresses);
 }, 60_000);
 
 test("every example file is tested", () => {

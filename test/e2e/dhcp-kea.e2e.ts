@@ -1,0 +1,3 @@
+import { testDhcpServer } from "./dhcp-scenarios.ts";
+
+testDhcpServer("kea");
