@@ -1,7 +1,7 @@
 /**
  * `lan/ROUTER/CHANGE`: the time from the first router advertisement with a new prefix until a client has connected to
  * every Service address in it. The router either withdraws the old prefix or omits it. `missed` counts the runs that
- * took longer than the goal.
+ * took longer than the goal. dhcp.ts has the figures `lan/dhcp/…`.
  */
 import { target } from "../e2e/berth.ts";
 import { addressesOf, DynamicPool, newPrefix, renumbered } from "../e2e/dynamic-pool.ts";
@@ -10,6 +10,7 @@ import { Tenant } from "../e2e/tenant.ts";
 import { addressIn, HOME_ROUTER_KINDS, HomeNetwork, type HomeRouterKind } from "../lab/addons/home-network.ts";
 import type { CapturedFrame } from "../lab/network/frames.ts";
 import type { ConnectClient } from "../lab/network/spawned.ts";
+import { dhcpFigures } from "./dhcp.ts";
 import { type Figure, printFigures, runs } from "./figures.ts";
 import { inSharedLab } from "./fixture.ts";
 
@@ -67,7 +68,10 @@ function figure(kind: HomeRouterKind, change: Change): Figure<Tenant> {
   };
 }
 
-const figures = HOME_ROUTER_KINDS.flatMap((kind) => [figure(kind, "withdrawal"), figure(kind, "omission")]);
+const figures = [
+  ...HOME_ROUTER_KINDS.flatMap((kind) => [figure(kind, "withdrawal"), figure(kind, "omission")]),
+  ...dhcpFigures,
+];
 export const lanNames: readonly string[] = figures.map(({ name }) => name);
 
 export async function measureLan(chosen: ReadonlySet<string>): Promise<void> {
