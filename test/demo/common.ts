@@ -1,4 +1,4 @@
-/** The steps and the output that both demos share. */
+/** The steps and the output that the demos share. */
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
 import { ownershipOf, readState } from "../lab/state.ts";

@@ -1,19 +1,21 @@
 /** `make demo MODE=…`. All output comes from a real cluster, which keeps running afterwards. */
 import { demoBgp } from "./bgp.ts";
 import { installBerth } from "./common.ts";
+import { demoDhcp } from "./dhcp.ts";
 import { demoLayer2 } from "./layer2.ts";
 
 const DEMOS = new Map([
   ["l2", demoLayer2],
   ["bgp", demoBgp],
+  ["dhcp", demoDhcp],
 ]);
 
 const mode = process.argv[2] || "l2";
 const demo = DEMOS.get(mode);
 if (demo === undefined) {
-  console.error(`error: invalid MODE "${mode}". Expected l2 (the default) or bgp`);
+  console.error(`error: invalid MODE "${mode}". Expected l2 (the default), bgp or dhcp`);
   process.exit(2);
 }
 await demo(await installBerth());
-// Node.js would wait for the BGP router, which keeps running with the lab.
+// Node.js would wait for the BGP router or the DHCP server, which keeps running with the lab.
 process.exit(0);
