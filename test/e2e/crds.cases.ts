@@ -179,6 +179,16 @@ export const poolCases: readonly CrdCase[] = [
     object: pool({ dynamicIPv6: { suffixes: ["::1:0/120"] }, bgp: {} }),
     refusal: ["spec.dynamicIPv6", "must not be combined with bgp"],
   },
+  { name: "only dhcp", object: pool({ dhcp: {} }), refusal: undefined },
+  { name: "dhcp with IPv6", object: pool({ dhcp: { maxLeases: 256 }, addresses: ["fd00::/120"] }), refusal: undefined },
+  { name: "dhcp without braces", object: pool({ dhcp: null }), refusal: ["write 'dhcp: {}' with the braces"] },
+  {
+    name: "dhcp with IPv4",
+    object: pool({ dhcp: {}, addresses: ["10.1.0.0/24"] }),
+    refusal: ["spec.dhcp", "must not be combined with IPv4 addresses"],
+  },
+  { name: "dhcp with bgp", object: pool({ dhcp: {}, bgp: {} }), refusal: ["spec.dhcp", "not be combined with bgp"] },
+  { name: "maxLeases: 257", object: pool({ dhcp: { maxLeases: 257 } }), refusal: ["spec.dhcp.maxLeases"] },
   {
     name: "an invalid interface name",
     object: pool({ addresses: ["10.1.0.0/24"], l2: { interfaces: ["/dev/eth0"] } }),
