@@ -59,7 +59,7 @@ export async function readPool(api: KubeApi, name: string): Promise<IPPool | und
 
 /** Rejects with "conflict" if the name, and so the address, is taken. */
 export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec): Promise<VirtualIP> {
-  return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), WRITE_OPTIONS), parseVirtualIP);
+  return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), vipWriteOptions(spec)), parseVirtualIP);
 }
 
 /**
@@ -72,7 +72,12 @@ export async function updateVip(api: KubeApi, version: ObjectVersion, spec: Virt
     { op: "test", path: "/metadata/resourceVersion", value: version.resourceVersion },
     { op: "replace", path: "/spec", value: virtualIPSpecJson(spec) },
   ];
-  return parseOrThrow(await api.patch(vipPath(version.name), "json", patch, WRITE_OPTIONS), parseVirtualIP);
+  return parseOrThrow(await api.patch(vipPath(version.name), "json", patch, vipWriteOptions(spec)), parseVirtualIP);
+}
+
+/** An outdated CRD would silently drop `spec.dhcp`, and no speaker would then renew the address's lease. */
+function vipWriteOptions({ dhcp }: VirtualIPSpec) {
+  return dhcp === undefined ? WRITE_OPTIONS : { query: { ...WRITE_OPTIONS.query, fieldValidation: "Strict" } };
 }
 
 /**

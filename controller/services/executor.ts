@@ -33,6 +33,12 @@ export interface ExecutorDeps {
   warn(warning: Warning): void;
 }
 
+const OUTDATED_CRD = {
+  reason: "OutdatedCRD",
+  message:
+    "The leased address is not assigned, because CRD virtualips.berth.dev lacks spec.dhcp. Apply the CRDs of this version",
+};
+
 /** "replan": the plan was based on outdated state. Any newer object has been passed to `observe`. */
 type ExecutionResult = "done" | "replan" | "not-leader";
 
@@ -51,9 +57,15 @@ export async function executePlan(
       if (current !== undefined) deps.warn(serviceWarning(current, effect));
       continue;
     }
-    const result = await withWriteMetric(effect.type, () => executeEffect(deps, key, current, effect));
-    if (result === "replan") return "replan";
-    if (result !== "done") current = result;
+    try {
+      const result = await withWriteMetric(effect.type, () => executeEffect(deps, key, current, effect));
+      if (result === "replan") return "replan";
+      if (result !== "done") current = result;
+    } catch (thrown) {
+      if (current !== undefined && BerthError.from(thrown).message.includes('unknown field "spec.dhcp"'))
+        deps.warn(serviceWarning(current, OUTDATED_CRD));
+      throw thrown;
+    }
   }
   return "done";
 }

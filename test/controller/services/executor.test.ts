@@ -5,6 +5,7 @@ import type { Observation } from "../../../controller/cluster/cluster-state.ts";
 import { deleteVip } from "../../../controller/cluster/writes.ts";
 import type { Effect } from "../../../controller/ipam/assignment/effects.ts";
 import { type ExecutorDeps, executePlan } from "../../../controller/services/executor.ts";
+import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
 import { parseVirtualIP, virtualIPJson } from "../../../lib/model/virtual-ip.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -85,5 +86,32 @@ describe("a VirtualIP that changed after the plan was made", () => {
     const update: Effect = { type: "update-vip", name, uid, resourceVersion, spec: { ...spec, pool: "second" } };
     expect(await executePlan(deps, "default/a", serviceOf("a"), [update])).toBe("done");
     expect(current().pool).toBe("second");
+  });
+});
+
+describe("with a VirtualIP CRD that lacks spec.dhcp", () => {
+  /** The API server drops an unknown field, unless the request is strict. */
+  function buildOutdated() {
+    const built = build();
+    const messages: string[] = [];
+    const api = clientOf(async (verb, _path, _body, _patch, options) => {
+      if (verb !== "get" && options?.query?.["fieldValidation"] === "Strict")
+        throw errorFromStatus(400, { message: 'strict decoding error: unknown field "spec.dhcp"' });
+      return built.store.read(`${PATH}/${NAME}`);
+    });
+    const deps: ExecutorDeps = { ...built.deps, api, warn: ({ message }) => messages.push(message) };
+    return { deps, messages, meta: built.current().meta };
+  }
+
+  test.each(["create-vip", "update-vip"] as const)("%s of a leased address fails with a warning", async (type) => {
+    const { deps, messages, meta } = buildOutdated();
+    const effect: Effect = { type, ...meta, spec: { ...spec, dhcp: { mac: "06:00:00:00:00:0a" } } };
+    await expect(executePlan(deps, "default/a", serviceOf("a"), [effect])).rejects.toThrow("unknown field");
+    expect(messages).toEqual([expect.stringContaining("Apply the CRDs of this version")]);
+  });
+
+  test("a static address is still written", async () => {
+    const { deps } = buildOutdated();
+    expect(await executePlan(deps, "default/a", undefined, [{ type: "create-vip", name: NAME, spec }])).toBe("done");
   });
 });
