@@ -134,12 +134,17 @@ function applyRequests(state: Draft, { own, listed }: Extract<ClientInput, { typ
   state.leases = new Map();
   for (const { request, interface: iface } of own) {
     const known = before.get(request.mac);
-    const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now);
+    // The server still has a lease whose release is waiting.
+    const inherited = request.lease ?? state.releases.get(request.mac)?.lease;
+    const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now, inherited);
     state.leases.set(request.mac, lease);
   }
-  for (const [mac, { lease, interface: iface }] of before)
-    if (lease !== undefined && !listed.has(mac))
-      state.releases.set(mac, { interface: iface.name, lease, untilMs: now + RELEASE_WAIT_MS });
+  for (const [mac, { lease, offer, interface: iface }] of before) {
+    // The server may already have granted the offer.
+    const held = offer ? { ...offer, seconds: 0 } : lease;
+    if (held !== undefined && !listed.has(mac))
+      state.releases.set(mac, { interface: iface.name, lease: held, untilMs: now + RELEASE_WAIT_MS });
+  }
   for (const mac of listed) state.releases.delete(mac);
 }
 

@@ -59,8 +59,12 @@ export interface LeaseState {
   readonly result?: "bound" | "failed";
 }
 
-export function createLeaseState(request: DhcpRequest, iface: ClientInterface, now: number): LeaseState {
-  const { lease } = request;
+export function createLeaseState(
+  request: DhcpRequest,
+  iface: ClientInterface,
+  now: number,
+  lease = request.lease,
+): LeaseState {
   const inherited = { lease, endMs: now + (lease?.seconds ?? 0) * 1_000, end: undefined };
   const first = { phase: lease ? "renew" : "discover", attempts: 0, xid: 0, dueMs: now } as const;
   return { request, interface: iface, ...inherited, ...first, failures: 0, declines: 0 };

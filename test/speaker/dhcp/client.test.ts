@@ -64,6 +64,25 @@ test.each<[string, (lan: FakeLan) => unknown]>([
   expect(lan.takeTypes()).not.toContain("release");
 });
 
+test("releases an address whose request leaves the list before the ACK arrives", async () => {
+  const lan = new FakeLan(({ type }) => (type === "discover" ? {} : undefined));
+  await lan.request(WEB);
+  await lan.request();
+  expect(lan.sent.at(-1)).toMatchObject({ type: "release", address: LEASE.address, server: LEASE.server });
+});
+
+test("releases a lease whose request came back for a moment while its release was waiting", async () => {
+  const lan = new FakeLan(grant);
+  lan.virtualIps.add(LEASE.address);
+  await lan.request(HELD);
+  await lan.request();
+  lan.servers = [];
+  await lan.request(WEB);
+  lan.virtualIps.clear();
+  await lan.request();
+  expect(lan.sent.at(-1)).toMatchObject({ type: "release", address: LEASE.address });
+});
+
 test("retries a socket that failed to open, and reopens it on a recreated interface", async () => {
   const lan = new FakeLan(grant);
   lan.canOpen = false;
