@@ -20,6 +20,7 @@ import {
   isLastAttempt,
   type LeaseState,
   mustDecline,
+  reconfirm,
   sendNext,
   timeOut,
   toReport,
@@ -53,6 +54,11 @@ export interface ClientState {
   readonly declineTokens: TokenBucket;
   /** A DISCOVER has timed out since the last OFFER. */
   readonly isServerSilent: boolean;
+  /**
+   * While the Lease watch is down, another node may take over and get other addresses. A stale report would move the
+   * Services back, so the client reports nothing, and reconfirms its leases afterwards.
+   */
+  readonly isWatchDown: boolean;
   readonly reports: readonly DhcpReport[];
   readonly reportedMs: number;
   readonly random: number;
@@ -64,6 +70,7 @@ export type ClientInput =
       readonly type: "requests";
       readonly own: readonly { readonly request: DhcpRequest; readonly interface: ClientInterface }[];
       readonly listed: ReadonlySet<string>;
+      readonly isWatchDown: boolean;
     }
   | { readonly type: "reply"; readonly interface: string; readonly reply: ServerMessage }
   | { readonly type: "tick" };
@@ -97,6 +104,7 @@ export function createClient(seed: number, now: number): ClientState {
     messageTokens: createTokenBucket(MESSAGES_PER_SECOND, MESSAGES_BURST, now),
     declineTokens: createTokenBucket(DECLINES_PER_SECOND, DECLINES_BURST, now),
     isServerSilent: false,
+    isWatchDown: false,
     reports: [],
     reportedMs: Number.NEGATIVE_INFINITY,
     random: seed,
@@ -129,7 +137,10 @@ export function stepClient(before: ClientState, input: ClientInput, context: Cli
   return { state, effects, wakeAt: Number.isFinite(wakeAt) ? wakeAt : undefined };
 }
 
-function applyRequests(state: Draft, { own, listed }: Extract<ClientInput, { type: "requests" }>, now: number): void {
+function applyRequests(state: Draft, input: Extract<ClientInput, { type: "requests" }>, now: number): void {
+  const { own, listed, isWatchDown } = input;
+  const hasReconnected = state.isWatchDown && !isWatchDown;
+  state.isWatchDown = isWatchDown;
   const before = state.leases;
   state.leases = new Map();
   for (const { request, interface: iface } of own) {
@@ -137,7 +148,7 @@ function applyRequests(state: Draft, { own, listed }: Extract<ClientInput, { typ
     // The server still has a lease whose release is waiting.
     const inherited = request.lease ?? state.releases.get(request.mac)?.lease;
     const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now, inherited);
-    state.leases.set(request.mac, lease);
+    state.leases.set(request.mac, hasReconnected ? reconfirm(lease, now) : lease);
   }
   for (const [mac, { lease, offer, interface: iface }] of before) {
     // The server may already have granted the offer.
@@ -220,7 +231,7 @@ function send(state: Draft, effects: ClientEffect[], name: string, message: Clie
 }
 
 function report(state: Draft, effects: ClientEffect[], now: number): number {
-  const leases = [...state.leases.values()];
+  const leases = state.isWatchDown ? [] : [...state.leases.values()];
   const reports = leases.flatMap((lease) => toReport(lease, now) ?? []);
   const expiryMs = Math.min(...leases.map(({ endMs }) => endMs).filter((endMs) => endMs > now));
   if (JSON.stringify(reports) === JSON.stringify(state.reports)) return expiryMs;

@@ -55,8 +55,8 @@ export interface LeaseState {
   readonly declines: number;
   /** A NAK, unusable reply, ignored REQUEST or decline since the last ACK. Reported if `result` is "failed". */
   readonly refusal?: string | undefined;
-  /** The result of the last exchange; undefined during the first. */
-  readonly result?: "bound" | "failed";
+  /** The result of the last exchange; undefined during the first, and after `reconfirm`. */
+  readonly result?: "bound" | "failed" | undefined;
 }
 
 export function createLeaseState(
@@ -83,6 +83,12 @@ export function updateRequest(
   const isRenamed = request.hostname !== before.request.hostname && isBound && before.attempts === 0;
   const declines = isBound && accepted?.address === before.lease?.address ? 0 : before.declines;
   return { ...before, request, interface: iface, declines, dueMs: isRenamed ? now : before.dueMs };
+}
+
+/** Renews a bound lease now, and withholds its report until the server has replied. */
+export function reconfirm(state: LeaseState, now: number): LeaseState {
+  if (state.result !== "bound") return state;
+  return { ...state, result: undefined, dueMs: state.attempts === 0 ? now : state.dueMs };
 }
 
 /** Call it at `dueMs` or later, unless `isLastAttempt`. */
@@ -189,7 +195,7 @@ export function decline(state: LeaseState, now: number): LeaseState {
   return enter(declined, "discover", now + backoffMs(DECLINE_BACKOFF, declines));
 }
 
-/** Returns undefined during the first exchange. */
+/** Returns undefined while there is no `result`. */
 export function toReport(state: LeaseState, now: number): DhcpReport | undefined {
   const { request, result, refusal, lease, end } = state;
   if (result === undefined) return undefined;

@@ -24,6 +24,8 @@ const ROLES_INTERVAL_MS = 500;
 /** What the client observes of layer 2. */
 export interface Layer2Source {
   readonly links: readonly Link[];
+  /** This node's own Lease renewals do not arrive, so the other nodes may take it for dead. */
+  readonly isWatchDown: boolean;
   /** Undefined if this node is not to run the pool's client. Otherwise it does once that has lasted for `delayMs`. */
   findDhcpRole(pool: DhcpPoolRequest): { readonly interface: ClientInterface; readonly delayMs: number } | undefined;
   onStep(listener: () => void): void;
@@ -104,7 +106,7 @@ export class DhcpRunner implements Protocol {
     });
     this.#roleSinceMs = roleSinceMs;
     const listed = new Set(this.#pools.flatMap(({ requests }) => requests.map(({ mac }) => mac)));
-    this.#step({ type: "requests", own, listed });
+    this.#step({ type: "requests", own, listed, isWatchDown: layer2.isWatchDown });
   }
 
   #step(input: ClientInput): void {

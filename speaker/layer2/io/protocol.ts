@@ -76,6 +76,10 @@ export class Layer2Protocol implements Protocol {
     return this.#speaker.links;
   }
 
+  get isWatchDown(): boolean {
+    return !this.state.canEvaluateLeases;
+  }
+
   findDhcpRole(pool: DhcpPoolRequest): DhcpRole | undefined {
     return findDhcpRole(this.state, pool);
   }

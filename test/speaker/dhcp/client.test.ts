@@ -83,6 +83,20 @@ test("releases a lease whose request came back for a moment while its release wa
   expect(lan.sent.at(-1)).toMatchObject({ type: "release", address: LEASE.address });
 });
 
+test("while the watch is down, renews but reports nothing, and then reports only what the server confirms", async () => {
+  const lan = new FakeLan(grant);
+  await lan.request(HELD);
+  lan.isWatchDown = true;
+  await lan.run(70);
+  expect([lan.takeTypes(), lan.reports]).toEqual(["renew renew", []]);
+  [lan.isWatchDown, lan.servers] = [false, []];
+  await lan.run(2);
+  expect([lan.takeTypes(), lan.reports]).toEqual(["renew", []]);
+  lan.servers = [grant];
+  await lan.run(3);
+  expect(lan.reports).toMatchObject([{ state: "Bound", lease: LEASE }]);
+});
+
 test("retries a socket that failed to open, and reopens it on a recreated interface", async () => {
   const lan = new FakeLan(grant);
   lan.canOpen = false;

@@ -30,6 +30,7 @@ export class FakeLan {
   role: ReturnType<Layer2Source["findDhcpRole"]> = { interface: ETH0, delayMs: 0 };
   links = [link("n1", true)];
   canOpen = true;
+  isWatchDown = false;
   /** The interface indexes of the open sockets. */
   readonly sockets = new Set<number>();
   #onReply: (reply: ServerMessage) => void = () => {};
@@ -39,11 +40,15 @@ export class FakeLan {
     this.servers = servers;
     const { time } = this;
     const getLinks = () => this.links;
+    const isWatchDown = () => this.isWatchDown;
     this.runner = new DhcpRunner({
       ...{ instance: "pod/1", clock: time, scheduler: time, random: seededRandom(1), log: silentLogger },
       layer2: {
         get links() {
           return getLinks();
+        },
+        get isWatchDown() {
+          return isWatchDown();
         },
         findDhcpRole: () => this.role,
         onStep: (listener) => {
