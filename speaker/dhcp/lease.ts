@@ -6,7 +6,7 @@
  * An ACK schedules the next renewal. If "discover" or "request" fails, the machine backs off and starts again. A renewal
  * is always an INIT-REBOOT, because a server would send its reply to any other kind to the node that holds the address.
  */
-import { checkUsable, parseIp } from "../../lib/address/ip.ts";
+import { checkUsable, type Ip, parseIp } from "../../lib/address/ip.ts";
 import { type IpRange, rangeContains } from "../../lib/address/range.ts";
 import type { DhcpLease, DhcpReport, DhcpRequest } from "../../lib/model/dhcp.ts";
 import { backoffMs, jitteredBackoffMs } from "../../lib/rate/backoff.ts";
@@ -133,7 +133,20 @@ export function isExpectedReply(state: LeaseState, reply: ServerMessage, now: nu
   if (lease === undefined || reply.server === lease.server) return true;
   // Every authoritative server sends a NAK for an address that is not its own. After the lease has ended, its server
   // still has one DISCOVER to itself.
-  return now >= state.endMs && (reply.type === "ack" || (reply.type === "offer" && attempts > 1));
+  return hasEnded(state, now) && (reply.type === "ack" || (reply.type === "offer" && attempts > 1));
+}
+
+/** A lease also ends if the LAN gets another subnet, as with a new router. */
+function hasEnded({ lease, endMs, interface: iface }: LeaseState, now: number): boolean {
+  const ip = parseIp(lease?.address ?? "");
+  return now >= endMs || (ip.ok && isOutsideSubnets(iface, ip.value));
+}
+
+/** False if the interface has no IPv4 subnet, since a pool may name such an interface. */
+function isOutsideSubnets({ networks }: ClientInterface, ip: Ip): boolean {
+  const subnets = networks.filter(({ family, first, last }) => family === 4 && first !== last);
+  const hosts = subnets.map((subnet) => ({ ...subnet, first: subnet.first + 1n, last: subnet.last - 1n }));
+  return hosts.length > 0 && !hosts.some((range) => rangeContains(range, ip));
 }
 
 /** Takes a reply for which `isExpectedReply` holds. */
@@ -174,11 +187,7 @@ function findProblem({ type, address, server, seconds }: ServerMessage, iface: C
   if (!ip.ok) return ip.reason;
   if (address === server) return `${address} is the server's own address`;
   if (iface.addresses.includes(address)) return `${address} is the node's own address`;
-  // A pool may name an interface that has no subnet.
-  const subnets = iface.networks.filter(({ family, first, last }) => family === 4 && first !== last);
-  const hosts = subnets.map((subnet) => ({ ...subnet, first: subnet.first + 1n, last: subnet.last - 1n }));
-  if (hosts.length > 0 && !hosts.some((range) => rangeContains(range, ip.value)))
-    return `${address} is not a host address in a subnet of ${iface.name}`;
+  if (isOutsideSubnets(iface, ip.value)) return `${address} is not a host address in a subnet of ${iface.name}`;
   return type === "ack" && seconds < LEASE_MIN_SECONDS ? `it lasts less than ${LEASE_MIN_SECONDS} s` : undefined;
 }
 
@@ -203,5 +212,5 @@ export function toReport(state: LeaseState, now: number): DhcpReport | undefined
   if (result === "bound") return { ...report, state: "Bound" };
   if (refusal !== undefined) return { ...report, state: "Refused", detail: refusal };
   if (lease === undefined) return { ...report, state: "NoOffer" };
-  return { ...report, state: now < state.endMs ? "NoReply" : "Expired" };
+  return { ...report, state: hasEnded(state, now) ? "Expired" : "NoReply" };
 }

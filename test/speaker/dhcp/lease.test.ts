@@ -189,3 +189,17 @@ test("declines an address, and waits longer each time until the controller accep
   await lan.run(10);
   expect(lan.sent[1]).toMatchObject({ type: "discover", address: undefined });
 });
+
+test.each([
+  ["another subnet", ETH0.networks, { state: "Bound", lease: LEASE }],
+  ["no subnet", [], { state: "NoReply" }],
+])(
+  "a new server may replace a lease early only if the interface has left its subnet: %s",
+  async (_, networks, report) => {
+    const lan = new FakeLan(({ type, server }) => (type === "request" && !server ? { type: "nak" } : {}));
+    lan.role = { interface: { ...ETH0, networks }, delayMs: 0 };
+    await lan.request({ ...WEB, lease: { address: "192.0.2.100", server: "192.0.2.1", seconds: 86_400 } });
+    await lan.run(15);
+    expect(lan.reports).toMatchObject([report]);
+  },
+);
