@@ -126,3 +126,24 @@ test("still announces an address whose lease has expired, and regains the lease"
     await pool.untilRenewed("expired", lease, server);
   });
 });
+
+test("assigns no address while the VirtualIP CRD cannot store its lease", async () => {
+  const path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/dhcp";
+  await network.addDhcpServer("kea");
+  await berth.kubectl(
+    "patch",
+    "crd/virtualips.berth.dev",
+    "--type=json",
+    "-p",
+    JSON.stringify([{ op: "remove", path }]),
+  );
+  try {
+    await pool.create();
+    await pool.addService("outdated");
+    await lab.waitUntil("an event", async () => (await berth.events("outdated", "OutdatedCRD", ns)).length > 0);
+    expect(await berth.vips()).toEqual([]);
+  } finally {
+    await berth.install();
+  }
+  await berth.expectReachable((await pool.lease("outdated")).address);
+});
