@@ -51,13 +51,14 @@ export const repliesFor = (address: string, from: number, since = 0) => {
   return testHost.messages.slice(from).filter((f) => f.at >= since && isReplyFor(f.hex, ip));
 };
 /** Sends the frame, waits long enough for any reply, and returns the replies for the address. */
+/** Omits gratuitous ARPs, which are broadcast, and which go on for seconds after a link has changed. */
 export async function requestArp(address: string, frame = arpRequest(address)) {
   // Commands block this process, so frames captured meanwhile arrive late. Their timestamps show which are new.
   const since = Date.now();
   const from = testHost.messages.length;
   testHost.send(frame);
   await sleep(250);
-  return repliesFor(address, from, since);
+  return repliesFor(address, from, since).filter(({ hex }) => !hex.startsWith("ffffffffffff"));
 }
 export async function requestNd(frame: string): Promise<{ readonly to: string; readonly message: NdMessage }[]> {
   const since = Date.now();
