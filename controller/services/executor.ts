@@ -33,10 +33,11 @@ export interface ExecutorDeps {
   warn(warning: Warning): void;
 }
 
+/** For about a second after a CRD changes, open watches still drop the new field. A restart discards what they saw. */
 const OUTDATED_CRD = {
   reason: "OutdatedCRD",
   message:
-    "The leased address is not assigned, because CRD virtualips.berth.dev lacks spec.dhcp. Apply the CRDs of this version",
+    "The leased address is not assigned, because CRD virtualips.berth.dev lacks spec.dhcp. Apply the CRDs of this version, and then restart the controller",
 };
 
 /** "replan": the plan was based on outdated state. Any newer object has been passed to `observe`. */

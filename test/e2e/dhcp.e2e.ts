@@ -2,7 +2,7 @@
 import { expect, test } from "@jest/globals";
 import { addressIn } from "../lab/addons/home-network.ts";
 import { writeScript } from "../lab/host/run.ts";
-import { target } from "./berth.ts";
+import { berthNamespace, target } from "./berth.ts";
 import { useDhcp } from "./dhcp-fixture.ts";
 import { messageTypes, RENEWAL } from "./dhcp-pool.ts";
 import { newPrefix } from "./dynamic-pool.ts";
@@ -145,5 +145,7 @@ test("assigns no address while the VirtualIP CRD cannot store its lease", async 
   } finally {
     await berth.install();
   }
+  await berth.kubectl("-n", berthNamespace, "rollout", "restart", "deployment/berth-controller");
+  await berth.ready();
   await berth.expectReachable((await pool.lease("outdated")).address);
 });
