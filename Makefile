@@ -28,8 +28,8 @@ check: deps ## Run type checks, lint, project rules, unit and simulation tests (
 test: deps ## Run check, all simulations, network interface tests and the main end-to-end tests; SLICE=n adds a slice of the rest (needs root)
 	@$(NODE) scripts/test.ts test $(SLICE)
 
-test-all: deps ## Run all tests, including every end-to-end test, before a release (needs root)
-	@$(NODE) scripts/test.ts all
+test-all: deps ## Run all tests, including every end-to-end test, before a release; resumes on the same commit; MINUTES=n runs a part (needs root)
+	@$(NODE) scripts/test.ts all $(MINUTES)
 
 conformance: image ## Run the upstream Kubernetes load balancer tests in the lab; ONLY=words filters by name (needs root)
 	@$(NODE) test/conformance/conformance.ts "$(ONLY)"

@@ -4,7 +4,8 @@
  * - `test.ts check`: types, lint and unit tests.
  * - `test.ts test`: also the default end-to-end tests.
  * - `test.ts test NUMBER`: also one slice (a numbered subset) of the extended end-to-end tests.
- * - `test.ts all`: every test.
+ * - `test.ts all`: every test. It resumes an earlier run on the same commit.
+ * - `test.ts all NUMBER`: the same, but starts no stage after that many minutes.
  *
  * Each stage streams to the terminal. At the end the counts are added up, failures are printed again, and the summary
  * is the last line of standard output.
@@ -13,9 +14,10 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
-import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./testing/lab-tests.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS } from "./testing/lab-tests.ts";
+import { openProgress, type Progress } from "./testing/progress.ts";
 import { type Slice, selectSlice } from "./testing/slices.ts";
-import { allStages, checkStages, root, type Stage } from "./testing/stages.ts";
+import { allStages, checkStages, root, type Stage, testStages } from "./testing/stages.ts";
 import {
   addTallies,
   emptyTally,
@@ -84,12 +86,9 @@ function skipWithoutRoot(stage: string, files: readonly string[]): Tally {
 
 /** Returns the stages of a suite, or undefined if the suite name is unknown. */
 function selectStages(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
-  const defaultTests = Object.keys(DEFAULT_TESTS);
   if (suite === "check") return checkStages();
-  if (suite === "test") return allStages([...defaultTests, ...(slice?.names ?? [])]);
-  // RELEASE_TESTS are the most expensive end-to-end tests, which belong to no slice.
-  if (suite === "all") return allStages([...defaultTests, ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS]);
-  return undefined;
+  if (suite === "test") return testStages([...Object.keys(DEFAULT_TESTS), ...(slice?.names ?? [])]);
+  return suite === "all" ? allStages() : undefined;
 }
 
 /**
@@ -104,28 +103,44 @@ function checkHostUnchanged(before: HostState): Tally {
   return tally;
 }
 
-async function main(suite = "", sliceNumber = ""): Promise<void> {
-  const slice = /^\d+$/.test(sliceNumber) ? selectSlice(EXTENDED_TESTS, Number(sliceNumber)) : undefined;
-  const stages = sliceNumber === "" || slice !== undefined ? selectStages(suite, slice) : undefined;
+/** Starts no stage after `minutes`. Those left count as one failure, so that a part does not look like a whole run. */
+async function runStages(stages: readonly Stage[], progress: Progress | undefined, minutes: number): Promise<Tally> {
+  let total = emptyTally;
+  const failedStages = new Set<string>();
+  const left: string[] = [];
+  for (const stage of stages) {
+    const startedAtMs = performance.now();
+    const earlier = progress?.get(stage.name);
+    if (earlier === undefined && startedAtMs > minutes * 60_000) {
+      left.push(stage.name);
+      continue;
+    }
+    if (earlier === undefined) console.log(`== ${stage.name}`);
+    const tally = earlier ?? (await runStage(stage, failedStages));
+    const time = earlier === undefined ? `${((performance.now() - startedAtMs) / 1000).toFixed(1)} s` : "earlier run";
+    console.log(`== ${stage.name}: ${summaryLine(tally)} (${time})`);
+    // The stages without a report are quick, and later ones need the image.
+    if (stage.report !== undefined && !failedStages.has(stage.needs ?? "")) progress?.set(stage.name, tally);
+    if (tally.failed > 0) failedStages.add(stage.name);
+    total = addTallies(total, tally);
+  }
+  return left.length === 0 ? total : addTallies(total, failureTally(`not run yet: ${left.join(", ")}`));
+}
+
+async function main(suite = "", numberText = ""): Promise<void> {
+  const number = /^\d+$/.test(numberText) ? Number(numberText) : undefined;
+  const slice = suite === "test" && number !== undefined ? selectSlice(EXTENDED_TESTS, number) : undefined;
+  const stages = numberText === "" || number !== undefined ? selectStages(suite, slice) : undefined;
   if (stages === undefined) {
-    console.error("usage: test.ts check|test|all, or test.ts test NUMBER");
+    console.error("usage: test.ts check, test.ts test [SLICE] or test.ts all [MINUTES], with whole numbers");
     process.exitCode = 2;
     return;
   }
+  const progress = suite === "all" ? openProgress(root) : undefined;
+  if (progress !== undefined) console.log(`Results are kept in ${progress.path}. To start again, delete it.`);
+  else if (suite === "all") console.log("This run cannot be resumed, because the files are not those of a commit.");
   const hostBefore = suite === "check" ? undefined : readHostState();
-  let total = emptyTally;
-  const failedStages = new Set<string>();
-  for (const stage of stages) {
-    const startedAtMs = performance.now();
-    console.log(`== ${stage.name}`);
-    const tally = await runStage(stage, failedStages);
-    const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1);
-    console.log(`== ${stage.name}: ${summaryLine(tally)} (${seconds} s)`);
-    if (tally.failed > 0) {
-      failedStages.add(stage.name);
-    }
-    total = addTallies(total, tally);
-  }
+  let total = await runStages(stages, progress, (suite === "all" ? number : undefined) ?? Number.POSITIVE_INFINITY);
   if (hostBefore !== undefined) total = addTallies(total, checkHostUnchanged(hostBefore));
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);

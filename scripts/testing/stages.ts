@@ -2,7 +2,8 @@
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
 import { writeGroups } from "./groups.ts";
-import { EXTENDED_TESTS } from "./lab-tests.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./lab-tests.ts";
+import { MAX_SLICE_SECONDS, splitIntoSlices } from "./slices.ts";
 
 export const root = join(import.meta.dirname, "../..");
 const bin = join(root, "node_modules/.bin");
@@ -113,21 +114,35 @@ export function unselectedFolders(tests: readonly string[]): readonly string[] {
   return folders.map((test) => test.slice(FOLDER_PREFIX.length));
 }
 
-/** Returns the stages of `make test` and `make test-all`, given the names of the lab tests to run (lab-tests.ts). */
-export function allStages(tests: readonly string[]): readonly Stage[] {
+/** Returns the stages of `make test`, given the names of the lab tests to run (lab-tests.ts). */
+export function testStages(tests: readonly string[]): readonly Stage[] {
+  return [...localStages(unselectedFolders(tests)), ...labStages(tests)];
+}
+
+/** Returns the stages of `make test-all`. */
+export function allStages(): readonly Stage[] {
+  return [...localStages([]), ...allLabStages()];
+}
+
+/** Each slice is a stage of its own, so that an interrupted run loses little. */
+export function allLabStages(): readonly Stage[] {
+  const groups = [Object.keys(DEFAULT_TESTS), ...splitIntoSlices(EXTENDED_TESTS, MAX_SLICE_SECONDS), RELEASE_TESTS];
+  return groups.flatMap((tests, index) => labStages(tests, `-${index}`));
+}
+
+function labStages(tests: readonly string[], nameSuffix = ""): readonly Stage[] {
   const labOf = (test: string): string => Object.keys(LAB_VARIANTS).find((lab) => test.startsWith(`${lab}/`)) ?? "lab";
   const byLab = Map.groupBy(
     tests.filter((test) => !test.startsWith(FOLDER_PREFIX)),
     labOf,
   );
-  const stages = ["lab", ...Object.keys(LAB_VARIANTS)].flatMap((lab) => {
+  return ["lab", ...Object.keys(LAB_VARIANTS)].flatMap((lab) => {
     const names = byLab.get(lab)?.map((test) => test.replace(`${lab}/`, "")) ?? [];
-    return names.length > 0 ? [labStage(lab, names)] : [];
+    return names.length > 0 ? [labStage(`${lab}${nameSuffix}`, LAB_VARIANTS[lab], names)] : [];
   });
-  return [...localStages(unselectedFolders(tests)), ...stages];
 }
 
-function labStage(name: string, tests: readonly string[]): Stage {
+function labStage(name: string, variant: string | undefined, tests: readonly string[]): Stage {
   const rows = tests
     .filter((test) => test.startsWith(MATRIX_ROW_PREFIX))
     .map((test) => test.slice(MATRIX_ROW_PREFIX.length));
@@ -140,7 +155,7 @@ function labStage(name: string, tests: readonly string[]): Stage {
     "./test/lab/jest-teardown.ts",
   ];
   const stage = jestStage(name, rootFiles, [...serialOptions, ...sharedLabOptions], 90);
-  const variantSetting = LAB_VARIANTS[name] === undefined ? [] : [LAB_VARIANTS[name]];
+  const variantSetting = variant === undefined ? [] : [variant];
   const command = ["env", `BERTH_LAB_ROWS=${rows.join(",")}`, ...variantSetting, ...stage.command];
   return { ...stage, command, rootFiles, needs: "image" };
 }

@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { describe, expect, test } from "@jest/globals";
 import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
 import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
-import { root, unselectedFolders } from "../../scripts/testing/stages.ts";
+import { allLabStages, root, unselectedFolders } from "../../scripts/testing/stages.ts";
 import { deadNodeRows } from "../bench/dead-node/rows.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { kubernetesVersions } from "../lab/plan.ts";
@@ -75,4 +75,11 @@ describe("the lab scenarios", () => {
       MAX_SLICE_SECONDS,
     );
   });
+});
+
+test("make test-all runs every lab test, in stages whose results cannot be confused", () => {
+  const stages = allLabStages();
+  expect(new Set(stages.map(({ name }) => name)).size).toBe(stages.length);
+  const files = new Set(stages.flatMap(({ rootFiles }) => rootFiles ?? []));
+  expect([...files].sort()).toEqual(globSync("test/e2e/*.e2e.ts", { cwd: root }).sort());
 });
