@@ -1,10 +1,9 @@
 /**
- * The CPU and memory of new processes, while one Service is announced and nothing changes.
- *
- * Berth misses both goals of table.ts. Probing every 100 ms costs about 60% of a speaker's CPU time. Bare Node.js with
- * one worker and a TLS connection uses 17 MiB, Berth's two heaps add about 6.5 MiB, and native allocations 2 MiB.
+ * The CPU, memory and Lease writes of new processes, while one Service is announced and nothing changes. Set
+ * BERTH_LAB_MARK_PODS=true to measure Berth with markPodsNotReady.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Spawned } from "../../lab/network/spawned.ts";
 import { sum } from "../figures.ts";
 import { cpuSeconds, memoryOfProcess } from "../processes.ts";
 import type { VersusFixture } from "./fixture.ts";
@@ -13,6 +12,7 @@ import type { Figures } from "./table.ts";
 const SETTLE_MS = 20_000;
 /** CPU time is counted in ticks of 10 ms, so the resolution is a quarter of a millicore. */
 const WINDOW_MS = 40_000;
+const DAY_MS = 86_400_000;
 
 async function millicoresOf(pids: readonly number[]): Promise<readonly number[]> {
   const startedAt = performance.now();
@@ -22,12 +22,25 @@ async function millicoresOf(pids: readonly number[]): Promise<readonly number[]>
   return pids.map((pid, index) => ((cpuSeconds(pid) - (before[index] ?? Number.NaN)) / seconds) * 1_000);
 }
 
+/** Counts the watch events for the Leases in the product's namespace. */
+async function leaseWritesPerDay({ lab, product }: VersusFixture): Promise<number> {
+  let output = "";
+  const command = [lab.kubectlPath, "-n", product.namespace, "get", "leases", "--watch-only", "-o", "name"];
+  const watch = new Spawned(command, (chunk) => (output += chunk));
+  await sleep(WINDOW_MS).finally(() => watch.stop());
+  return Math.round(((output.split("\n").length - 1) * DAY_MS) / WINDOW_MS);
+}
+
 /** Each process is one sample. Berth has two controller replicas and MetalLB one, so their values are added up. */
 export function measureIdle(fixture: VersusFixture): Promise<Figures> {
   return fixture.withService({}, async () => {
     const [speakers, controllers] = [await fixture.pids("speaker"), await fixture.pids("controller")];
     await sleep(SETTLE_MS);
-    const [speakerCpu, controllerCpu] = await Promise.all([millicoresOf(speakers), millicoresOf(controllers)]);
+    const [speakerCpu, controllerCpu, writes] = await Promise.all([
+      millicoresOf(speakers),
+      millicoresOf(controllers),
+      leaseWritesPerDay(fixture),
+    ]);
     const [speaker, controller] = [speakers.map(memoryOfProcess), controllers.map(memoryOfProcess)];
     const total = (values: readonly number[]) => ({ samples: [sum(values)] });
     return {
@@ -37,6 +50,7 @@ export function measureIdle(fixture: VersusFixture): Promise<Figures> {
       "idle/controller/cpu": total(controllerCpu),
       "idle/controller/anonymous": total(controller.map(({ anon }) => anon)),
       "idle/controller/resident": total(controller.map(({ rss }) => rss)),
+      "idle/lease-writes": { samples: [writes] },
     };
   });
 }

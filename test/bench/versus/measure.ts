@@ -55,10 +55,9 @@ async function measureProduct(fixture: VersusFixture, parts: readonly Part[]): P
   return all;
 }
 
-async function measureBaselineMiB(): Promise<number> {
+async function printBaseline(): Promise<void> {
   const { anonymousMiB } = await measureBareNode();
   console.log(formatFigure({ name: `${IDLE}/bare-node`, unit: "MiB", samples: [anonymousMiB] }));
-  return anonymousMiB;
 }
 
 export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> {
@@ -67,10 +66,7 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
   // Compile first, so that it does not disturb a measurement.
   const metallb = await prepareMetallb();
   await Generator.build();
-  const [{ lab, release }, bareNodeMiB] = await Promise.all([
-    withLab(),
-    chosen.has(IDLE) ? measureBaselineMiB() : Number.NaN,
-  ]);
+  const [{ lab, release }] = await Promise.all([withLab(), chosen.has(IDLE) && printBaseline()]);
   try {
     const berth = new Berth(lab);
     const api = new ApiClient(lab.kubeconfigPath, 1);
@@ -80,7 +76,7 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
     const ours = await measureProduct(new VersusFixture(berth, berthProduct, api), parts);
     await berth.uninstall();
     const theirs = await measureProduct(new VersusFixture(berth, metallbProduct, api), parts);
-    console.error(formatTable(ours, theirs, bareNodeMiB));
+    console.error(formatTable(ours, theirs));
     await uninstallMetallb(berth, metallb);
     await berth.kubectl("delete", "deployment", BACKEND);
   } finally {

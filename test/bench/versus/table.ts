@@ -1,10 +1,10 @@
 /** The figures of the comparison, their goals, and the Markdown table that shows them. */
 import { type Measurement, percentile, tenths } from "../figures.ts";
 
-/** The highest median that Berth may have. The arguments are medians from the same run. */
+/** The highest median that Berth may have. The argument is MetalLB's median in the same run. */
 interface Goal {
   readonly text: string;
-  limit(metallb: number, bareNodeMiB: number): number;
+  limit(metallb: number): number;
 }
 
 interface Row {
@@ -61,12 +61,17 @@ export const ROWS = {
   "idle/speaker/anonymous": {
     title: "Idle speaker: anonymous memory",
     unit: "MiB",
-    goal: { text: "bare Node.js + 4 MiB", limit: (_, bareNodeMiB) => bareNodeMiB + 4 },
+    goal: { text: "1.25 × MetalLB", limit: (metallb) => 1.25 * metallb },
   },
   "idle/speaker/resident": { title: "Idle speaker: resident memory", unit: "MiB" },
-  "idle/controller/cpu": { title: "Idle controller, all replicas: CPU", unit: "millicores" },
+  "idle/controller/cpu": {
+    title: "Idle controller, all replicas: CPU",
+    unit: "millicores",
+    goal: { text: "3 × MetalLB", limit: (metallb) => 3 * metallb },
+  },
   "idle/controller/anonymous": { title: "Idle controller, all replicas: anonymous memory", unit: "MiB" },
   "idle/controller/resident": { title: "Idle controller, all replicas: resident memory", unit: "MiB" },
+  "idle/lease-writes": { title: "Idle cluster: Lease writes", unit: "per day" },
 } as const satisfies Record<string, Row>;
 
 export type FigureName = keyof typeof ROWS;
@@ -81,12 +86,12 @@ function formatCell({ samples }: Measurement, unit: string): string {
 }
 
 /** Has a row for each figure that was measured for both products. */
-export function formatTable(berth: Figures, metallb: Figures, bareNodeMiB: number): string {
+export function formatTable(berth: Figures, metallb: Figures): string {
   const rows = (Object.entries(ROWS) as [FigureName, Row][]).flatMap(([name, row]) => {
     const { title, unit, goal, metallbFigure = name } = row;
     const [ours, theirs] = [berth[name], metallb[metallbFigure as FigureName]];
     if (ours === undefined || theirs === undefined) return [];
-    const limit = goal?.limit(median(theirs), bareNodeMiB) ?? Number.NaN;
+    const limit = goal?.limit(median(theirs)) ?? Number.NaN;
     const verdict = `At most ${goal?.text} (${tenths(limit)}): ${median(ours) <= limit ? "met" : "missed"}`;
     return [[title, formatCell(ours, unit), formatCell(theirs, unit), ours.samples.length, goal ? verdict : ""]];
   });
