@@ -11,6 +11,8 @@ export interface GroupCandidate {
   readonly labels: Labels;
   /** The speaker renews its Lease and is not shutting down. */
   readonly isLive: boolean;
+  /** This process has yet to see a renewal, so a speaker that counts as live may have been dead for days. */
+  readonly isFirstSeen: boolean;
   /** The Lease already has the annotation that lets the speaker leave. */
   readonly mayLeave: boolean;
   /** No speaker that knows about the group has written this Lease. */
@@ -30,9 +32,12 @@ export function planLayer2Group(
     .filter(usesLayer2)
     .map(({ l2 }) => speakers.filter(({ labels }) => matchesSelector(l2.nodeSelector, labels)));
   const group = new Set(selections.flat());
-  for (const selected of selections.filter(needsExtraSpeaker)) {
+  for (const selected of selections) {
+    // While it is uncertain which speakers are live, an extra speaker neither joins nor leaves.
+    if (!needsExtraSpeaker(selected, ({ isLive, isFirstSeen }) => isLive && !isFirstSeen)) continue;
     const extra = chooseExtraSpeaker(selected, speakers, group);
-    if (extra !== undefined) group.add(extra);
+    if (extra !== undefined && (!extra.mayLeave || needsExtraSpeaker(selected, ({ isLive }) => isLive)))
+      group.add(extra);
   }
   // An older speaker relies on every other speaker to probe the holders, so none may leave while one is running.
   if (selections.length > 0 && speakers.some(({ isLive, isOlderVersion }) => isLive && isOlderVersion))
@@ -44,8 +49,8 @@ export function planLayer2Group(
  * Without a live selected speaker, another one must report why the pool's addresses are not announced. And two speakers
  * need a third as a witness, or a failover between them waits for a missed Lease renewal.
  */
-function needsExtraSpeaker(selected: readonly GroupCandidate[]): boolean {
-  const liveCount = selected.filter(({ isLive }) => isLive).length;
+function needsExtraSpeaker(selected: readonly GroupCandidate[], isLive: (speaker: GroupCandidate) => boolean): boolean {
+  const liveCount = selected.filter(isLive).length;
   return liveCount === 0 || (selected.length > 1 && liveCount < 3);
 }
 

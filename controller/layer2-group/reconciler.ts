@@ -128,6 +128,7 @@ export class Layer2Reconciler {
       node,
       labels: this.#deps.nodes.get(node)?.labels ?? {},
       isLive: isFresh && instance !== "" && !leaving,
+      isFirstSeen: this.#deps.renewals.isFirstSeen(node),
       mayLeave: mayLeaveLayer2,
       isOlderVersion: layer2Label === undefined,
       interfacesJson,
