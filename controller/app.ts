@@ -1,6 +1,6 @@
 /**
  * Assembles the controller from its caches, work queue and leader election. Only the leader acts, except for
- * marking a dead node's pods. A standby keeps its caches warm.
+ * marking a dead node's pods. A standby keeps its caches warm, except for the speakers' Leases.
  */
 
 import type { KubeApi } from "../lib/kube/api.ts";
@@ -59,23 +59,24 @@ export class App {
   /** This process is the elected leader. Work starts once the caches have synced too. */
   #elected = false;
   #working = false;
+  /** All caches have synced at least once. */
+  #hasSynced = false;
 
   constructor(options: AppOptions) {
     this.#options = options;
-    const { api, clock, random, log } = options;
+    const { api, clock, random, log, scheduler = systemScheduler } = options;
+    const runtime = { clock, random, log, scheduler };
     const handlers: WatchHandlers = {
       onWatchEvent: (event) => this.#onWatchEvent(event),
       onSynced: () => this.#onSynced(),
     };
     const hasWebUi = options.startWebUi !== undefined;
-    this.#watches = createWatches(api, options.namespace, handlers, { clock, random, log }, hasWebUi);
+    this.#watches = createWatches(api, options.namespace, handlers, runtime, hasWebUi);
     this.#loop = createLoop({
       name: "controller",
       concurrency: options.concurrency,
       reconcile: (key) => this.#controller.reconcile(key),
-      clock,
-      random,
-      log,
+      ...runtime,
     });
     this.#leader = new Leader({
       api,
@@ -84,9 +85,7 @@ export class App {
       identity: options.identity,
       onEvent: (event) => this.#onLeaderEvent(event),
       annotations: () => this.#leaseAnnotations(),
-      clock,
-      random,
-      log,
+      ...runtime,
     });
     const warn = createWarningSender({ api, clock, log, instance: options.podName || options.identity });
     const shared = { ...options, ...this.#watches, warn };
@@ -124,8 +123,7 @@ export class App {
 
   /** Returns why this process is not ready to work as the leader, or undefined if it is ready. */
   notReady(): string | undefined {
-    const missing = this.#watches.missing();
-    return missing.length === 0 ? undefined : `waiting for caches to sync: ${missing.join(", ")}`;
+    return this.#hasSynced ? undefined : `waiting for caches to sync: ${this.#watches.missing().join(", ")}`;
   }
 
   /** Tells the speakers which free addresses to probe, and whether to probe peers that hold no address. */
@@ -140,8 +138,9 @@ export class App {
   }
 
   #onSynced(): void {
+    this.#hasSynced = true;
     this.#webUi?.onSynced();
-    this.#markPods.start();
+    this.#markPods.onSynced();
     this.#startWorkingIfReady();
   }
 
@@ -167,6 +166,7 @@ export class App {
         // server restart can fail too.
         this.#watches.retryNow();
         for (const informer of this.#markPods.informers) informer.retryNow();
+        this.#startOrStopLeaseWatch();
         return;
       // A Lease request got no response. The leader election has already closed the connections and will retry.
       case "api-unresponsive":
@@ -180,8 +180,19 @@ export class App {
     }
   }
 
+  /**
+   * The speakers' renewals are the only steady watch traffic, and a standby has no use for them. It lists the Leases
+   * once to become ready, and watches them again when the leader misses a renewal or releases its Lease. Like a process
+   * that has just started, it then counts a dead speaker as live for one Lease expiry.
+   */
+  #startOrStopLeaseWatch(): void {
+    const isUsed = !this.#hasSynced || this.#elected || this.#webUi !== undefined || this.#markPods.needsLeases;
+    if (isUsed || !this.#leader.isFollowing()) this.#watches.leases.start();
+    else this.#watches.leases.stop();
+  }
+
   #startWorkingIfReady(): void {
-    if (!this.#elected || this.#working || this.notReady() !== undefined) return;
+    if (!this.#elected || this.#working || this.#watches.missing().length > 0) return;
     this.#working = true;
     this.#options.log.info(
       { services: this.#watches.services.list().length, virtualips: this.#watches.vips.list().length },

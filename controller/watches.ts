@@ -18,6 +18,7 @@ import {
 } from "../lib/model/speaker-lease.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import { parseServiceWithRelevantAnnotations } from "./ipam/rules/relevant-annotations.ts";
+import { RestartableInformer } from "./leases/restartable-informer.ts";
 import { type LeaseSummary, parseLeaseSummary } from "./leases/summary.ts";
 import { LeaseTracker } from "./leases/tracker.ts";
 
@@ -43,7 +44,7 @@ export interface WatchEvent {
 
 export interface WatchHandlers {
   onWatchEvent(event: WatchEvent): void;
-  /** Called once, when all caches have synced. */
+  /** Called when all caches have synced, and again when the speakers' Leases have synced after a restart. */
   onSynced(): void;
 }
 
@@ -53,7 +54,7 @@ export interface Watches {
   readonly pools: Informer<IPPool>;
   readonly namespaces: Informer<Namespace>;
   readonly nodes: Informer<WithFullObject<NodeAddressList, Node>>;
-  /** The speakers' Leases. */
+  /** The speakers' Leases. This informer may be stopped and started on its own, and is empty while stopped. */
   readonly leases: Informer<WithFullObject<LeaseSummary, SpeakerLease>>;
   /** When each of those Leases was last renewed. */
   readonly renewals: LeaseTracker;
@@ -80,10 +81,8 @@ export function createWatches(
   /** In the order of creation. */
   const informers = new Map<WatchEvent["resource"], Informer<unknown>>();
   const renewals = new LeaseTracker();
-  let syncedCount = 0;
   const onSynced = (): void => {
-    syncedCount += 1;
-    if (syncedCount === informers.size) handlers.onSynced();
+    if (watches.missing().length === 0) handlers.onSynced();
   };
   function watch<T>(
     apiVersion: string,
@@ -103,18 +102,25 @@ export function createWatches(
     handlers.onWatchEvent({ resource: "leases", key, isRenewal });
   };
   const readNode = keepFullObjects ? withFullObject(parseNodeAddresses, parseNode) : parseNodeAddresses;
-  const readLease = keepFullObjects ? withFullObject(parseLeaseSummary, parseSpeakerLease) : parseLeaseSummary;
+  const leaseOptions = {
+    path: apiPath("coordination.k8s.io/v1", "leases", { namespace }),
+    query: { labelSelector: SPEAKER_LEASE_SELECTOR },
+    parse: keepFullObjects ? withFullObject(parseLeaseSummary, parseSpeakerLease) : parseLeaseSummary,
+    onChange: onLease,
+    onSynced,
+  };
+  const leases = new RestartableInformer(() => {
+    renewals.clear();
+    return createInformer(api, leaseOptions, deps);
+  });
+  informers.set("leases", leases);
   const watches: Watches = {
     services: watch("v1", "services", parseServiceWithRelevantAnnotations),
     vips: watch(API_VERSION, "virtualips", parseVirtualIP),
     pools: watch(API_VERSION, "ippools", parseIPPool),
     namespaces: watch("v1", "namespaces", parseNamespace),
     nodes: watch("v1", "nodes", readNode),
-    leases: watch("coordination.k8s.io/v1", "leases", readLease, {
-      path: apiPath("coordination.k8s.io/v1", "leases", { namespace }),
-      query: { labelSelector: SPEAKER_LEASE_SELECTOR },
-      onChange: onLease,
-    }),
+    leases,
     renewals,
     serviceCidrs: watch(SERVICE_CIDR_API, "servicecidrs", parseServiceCidr, { isOptional: true }),
     // Optional, because a manifest from before BGP mode has neither the CRD nor the permission.

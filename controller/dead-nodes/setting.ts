@@ -12,12 +12,15 @@ import { parseMeta } from "../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
 import { nodeOfLeaseKey, parseRenewal } from "../../lib/model/speaker-lease.ts";
 import { checkPermissions, type Permission } from "../../lib/preflight/permissions.ts";
+import type { LeaseSummary } from "../leases/summary.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
 import type { WatchEvent } from "../watches.ts";
 import { parsePodSlice } from "./objects.ts";
 import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
 
-type MarkPodsDeps = Omit<PodMarkerDeps, "slices" | "kubeletRenewals">;
+interface MarkPodsDeps extends Omit<PodMarkerDeps, "slices" | "kubeletRenewals"> {
+  readonly leases: Informer<LeaseSummary>;
+}
 
 const PERMISSIONS: readonly Permission[] = [
   { group: "", resource: "pods", verbs: ["get"] },
@@ -34,8 +37,10 @@ export class MarkPodsSetting {
   #status: MarkPodsStatus = "false";
   /** The watches that the marker needs. Empty unless the status is "true". */
   #watches: readonly Informer<unknown>[] = [];
-  /** Exists once those watches have synced. */
+  /** Exists once those watches and the speakers' Leases have synced. */
   #marker: PodMarker | undefined;
+  /** Creates the marker if they have. Undefined unless the status is "true". */
+  #createMarker: (() => void) | undefined;
 
   constructor(deps: MarkPodsDeps) {
     this.#deps = deps;
@@ -60,10 +65,16 @@ export class MarkPodsSetting {
     return [this.#configMap, ...this.#watches];
   }
 
-  /** Call it once the caches in the dependencies have synced. */
-  start(): void {
+  /** While this is true, the informer of the speakers' Leases must not be stopped. */
+  get needsLeases(): boolean {
+    return this.#status === "true" || this.#marker !== undefined;
+  }
+
+  /** Call it whenever the caches in the dependencies have synced. The first call starts watching the setting. */
+  onSynced(): void {
     this.#configMap.start();
     this.#loop.start();
+    this.#createMarker?.();
   }
 
   async stop(): Promise<void> {
@@ -100,8 +111,10 @@ export class MarkPodsSetting {
     const deps = this.#deps;
     const kubeletRenewals = new LeaseTracker();
     const onSynced = (): void => {
-      if (slices.synced && kubeletLeases.synced) this.#marker = new PodMarker({ ...deps, slices, kubeletRenewals });
+      if (slices.synced && kubeletLeases.synced && deps.leases.synced)
+        this.#marker ??= new PodMarker({ ...deps, slices, kubeletRenewals });
     };
+    this.#createMarker = onSynced;
     const onKubeletLease = (key: string): void => {
       const node = key.slice(key.indexOf("/") + 1);
       if (kubeletRenewals.observe(node, kubeletLeases.get(key), deps.clock.monotonicMs()))
@@ -118,12 +131,13 @@ export class MarkPodsSetting {
     };
     const slices = createInformer(deps.api, sliceOptions, deps);
     this.#watches = [kubeletLeases, slices];
-    for (const watch of this.#watches) watch.start();
+    for (const watch of [...this.#watches, deps.leases]) watch.start();
   }
 
   async #stopMarking(): Promise<void> {
     for (const watch of this.#watches) watch.stop();
     this.#watches = [];
+    this.#createMarker = undefined;
     await this.#marker?.stop();
     this.#marker = undefined;
   }

@@ -12,6 +12,7 @@ import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import {
   DEFAULT_TIMING,
   initialLeaderState,
+  isFollowing,
   isLeading,
   type LeaderCall,
   type LeaderEvent,
@@ -89,6 +90,11 @@ export class Leader {
   /** Whether this process may act now. Check it before every write. */
   isLeading(): boolean {
     return isLeading(this.#loop.state, this.#options.clock.monotonicMs());
+  }
+
+  /** Whether another replica is the leader and still renews the Lease. */
+  isFollowing(): boolean {
+    return isFollowing(this.#loop.state, this.#options.clock.monotonicMs());
   }
 
   /**

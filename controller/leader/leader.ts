@@ -159,6 +159,13 @@ export function isLeading(state: LeaderState, now: number): boolean {
   return state.leadsUntilMs !== undefined && now < state.leadsUntilMs;
 }
 
+/** Whether another replica holds the Lease and has not missed a renewal, so that no takeover is near. */
+export function isFollowing({ lease, identity, changedMs, timing }: LeaderState, now: number): boolean {
+  return (
+    lease !== undefined && lease.holder !== "" && lease.holder !== identity && now - changedMs < 2 * timing.renewMs
+  );
+}
+
 export function stepLeader(state: LeaderState, input: LeaderInput, now: number): LeaderStep {
   const expired = checkDeadline(state, now);
   const result = handle(expired.state, input, now);

@@ -28,6 +28,11 @@ export class LeaseTracker {
     return true;
   }
 
+  /** Call it before a new watch starts. A Lease may have changed days ago, while no watch was running. */
+  clear(): void {
+    this.#entries.clear();
+  }
+
   /** When the Lease was last renewed, or first seen. -Infinity if the node has none. */
   renewedMs(node: string): number {
     return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;

@@ -1,0 +1,177 @@
+/** Tests which replica watches the speakers' Leases. The test plays the other replica. */
+import { expect, test } from "@jest/globals";
+import { App } from "../../controller/app.ts";
+import { createWatches } from "../../controller/watches.ts";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { MARK_PODS_CONFIG_MAP } from "../../lib/model/dead-nodes.ts";
+import type { Json } from "../../lib/model/decode.ts";
+import { type Logger, silentLogger } from "../../lib/runtime/log.ts";
+import { FakeApi, FakeTime, settle } from "../lib/kube/fakes.ts";
+import { clientOf, MemoryApi } from "../lib/kube/memory-api.ts";
+import { seededRandom } from "../seeded-random.ts";
+
+const NAMESPACE = "berth-system";
+const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`;
+const LEADER = `${LEASES}/berth-controller`;
+const SETTING = { metadata: { namespace: NAMESPACE, name: MARK_PODS_CONFIG_MAP, uid: "c", resourceVersion: "2" } };
+
+function speakerLease(version: number): Json {
+  const metadata = { namespace: NAMESPACE, name: "berth-speaker-n1", uid: "s", resourceVersion: `${version}` };
+  return { metadata, spec: { holderIdentity: "speaker/1", renewTime: `2026-01-01T00:00:0${version}.000000Z` } };
+}
+
+class Cluster {
+  readonly time = new FakeTime();
+  readonly store = new MemoryApi();
+  readonly watcher = new FakeApi();
+  /** Responds to a list of the speakers' Leases. */
+  listLeases = async (): Promise<readonly Json[]> => [speakerLease(1)];
+  /** The paths of all requests. */
+  readonly paths: string[] = [];
+  readonly api: KubeApi = {
+    ...clientOf(async (verb, path, body, patch) => {
+      this.paths.push(path);
+      if (path === LEADER) return this.store.call({ verb, path, body, patch });
+      if (path.endsWith("/selfsubjectaccessreviews")) return { status: { allowed: true } };
+      return { metadata: { resourceVersion: "1" }, items: path === LEASES ? await this.listLeases() : [] };
+    }),
+    watch: (path, query, handlers) => this.watcher.watch(path, query, handlers),
+  };
+
+  constructor() {
+    const metadata = { namespace: NAMESPACE, name: "berth-controller" };
+    this.store.call({ verb: "create", path: LEASES, body: { metadata, spec: { holderIdentity: "other/1" } } });
+  }
+
+  get leaseLists(): number {
+    return this.paths.filter((path) => path === LEASES).length;
+  }
+
+  get watchesLeases(): boolean {
+    return this.openWatch(LEASES) !== undefined;
+  }
+
+  openWatch(suffix: string) {
+    return this.watcher.watches.find(({ path, closed }) => path.endsWith(suffix) && !closed);
+  }
+
+  /** Lets the other replica lead for this long, renewing at its slowest rate. */
+  async follow(ms: number): Promise<void> {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 2_400) {
+      const renewTime = new Date(this.time.wallMs()).toISOString();
+      this.store.patch(LEADER, "merge", { spec: { holderIdentity: "other/1", renewTime } });
+      await this.time.advance(2_400);
+    }
+  }
+
+  start(hasWebUi = false) {
+    const messages: string[] = [];
+    const log: Logger = { ...silentLogger, info: (_: object, message: string) => void messages.push(message) };
+    const webUi = () => ({ onWatchEvent: () => {}, onSynced: () => {}, close: () => {} });
+    const app = new App({
+      ...{ api: this.api, clock: this.time, scheduler: this.time, random: seededRandom(1), log },
+      ...{ namespace: NAMESPACE, identity: "pod/1", podName: "", classLess: true, probeFreeAddresses: true },
+      ...{ concurrency: 1, onLogLevel: () => {}, startWebUi: hasWebUi ? webUi : undefined },
+    });
+    app.start();
+    return { app, hasWorked: () => messages.includes("Started reconciling as leader") };
+  }
+}
+
+test("a standby lists the speakers' Leases once, and stays ready without watching them", async () => {
+  const cluster = new Cluster();
+  const { app } = cluster.start();
+  await cluster.follow(60_000);
+  expect([cluster.leaseLists, cluster.watchesLeases, app.notReady()]).toEqual([1, false, undefined]);
+});
+
+test("a standby is not ready until it has listed the Leases", async () => {
+  const cluster = new Cluster();
+  const list = Promise.withResolvers<readonly Json[]>();
+  cluster.listLeases = () => list.promise;
+  const { app } = cluster.start();
+  await cluster.follow(10_000);
+  expect(app.notReady()).toBe("waiting for caches to sync: leases");
+  list.resolve([]);
+  await settle();
+  expect(app.notReady()).toBeUndefined();
+});
+
+test("when the leader dies, the standby watches the Leases before it takes over", async () => {
+  const cluster = new Cluster();
+  const { hasWorked } = cluster.start();
+  await cluster.follow(10_000);
+  for (let step = 0; step < 100 && !cluster.watchesLeases; step++) await cluster.time.advance(100);
+  await cluster.time.advance(1_000);
+  expect(hasWorked()).toBe(false);
+  await cluster.time.advance(3_000);
+  expect([hasWorked(), cluster.watchesLeases]).toEqual([true, true]);
+});
+
+test("a new leader does not work until it has listed the Leases again", async () => {
+  const cluster = new Cluster();
+  const { hasWorked } = cluster.start();
+  await cluster.follow(10_000);
+  const list = Promise.withResolvers<readonly Json[]>();
+  cluster.listLeases = () => list.promise;
+  cluster.store.patch(LEADER, "merge", { spec: { holderIdentity: null } });
+  await cluster.time.advance(3_000);
+  expect(cluster.store.read(LEADER)).toMatchObject({ spec: { holderIdentity: "pod/1" } });
+  expect(hasWorked()).toBe(false);
+  list.resolve([]);
+  await settle();
+  expect(hasWorked()).toBe(true);
+});
+
+test("a leader that was replaced stops watching the Leases", async () => {
+  const cluster = new Cluster();
+  const { hasWorked } = cluster.start();
+  await cluster.time.advance(20_000);
+  expect([hasWorked(), cluster.watchesLeases]).toEqual([true, true]);
+  await cluster.follow(10_000);
+  expect(cluster.watchesLeases).toBe(false);
+});
+
+test("a standby with the web UI keeps watching the Leases", async () => {
+  const cluster = new Cluster();
+  cluster.start(true);
+  await cluster.follow(10_000);
+  expect([cluster.leaseLists, cluster.watchesLeases]).toEqual([1, true]);
+});
+
+test("a standby watches the Leases while markPodsNotReady is on, and checks nodes only once it has them", async () => {
+  const cluster = new Cluster();
+  cluster.start();
+  await cluster.follow(10_000);
+  const list = Promise.withResolvers<readonly Json[]>();
+  cluster.listLeases = () => list.promise;
+  // The pod marker reads every Node to find its kubelet's port.
+  const node = { metadata: { name: "n1", uid: "n", resourceVersion: "2" } };
+  cluster.openWatch("/nodes")?.handlers.onEvent("ADDED", node);
+  cluster.openWatch("/configmaps")?.handlers.onEvent("ADDED", SETTING);
+  await cluster.follow(10_000);
+  expect(cluster.paths).not.toContain("/api/v1/nodes/n1");
+  list.resolve([]);
+  await cluster.follow(10_000);
+  expect(cluster.paths).toContain("/api/v1/nodes/n1");
+  expect(cluster.watchesLeases).toBe(true);
+  cluster.openWatch("/configmaps")?.handlers.onEvent("DELETED", SETTING);
+  await cluster.follow(10_000);
+  expect(cluster.watchesLeases).toBe(false);
+});
+
+test("a Lease that changed while no watch was running does not count as a renewal that was seen", async () => {
+  const cluster = new Cluster();
+  const deps = { clock: cluster.time, scheduler: cluster.time, random: seededRandom(1), log: silentLogger };
+  const { leases, renewals } = createWatches(cluster.api, NAMESPACE, { onWatchEvent() {}, onSynced() {} }, deps);
+  leases.start();
+  await settle();
+  leases.stop();
+  expect([leases.synced, leases.list()]).toEqual([false, []]);
+  cluster.listLeases = async () => [speakerLease(2)];
+  leases.start();
+  await settle();
+  expect(renewals.isFirstSeen("n1")).toBe(true);
+  cluster.openWatch(LEASES)?.handlers.onEvent("MODIFIED", speakerLease(3));
+  expect(renewals.isFirstSeen("n1")).toBe(false);
+});
