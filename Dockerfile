@@ -17,7 +17,7 @@ RUN node_modules/.bin/node scripts/image-root.ts "$TARGETPLATFORM"
 FROM scratch
 COPY --from=build /src/build/image/root/ /
 USER 65532:65532
-ENV PATH=/usr/local/bin NODE_ENV=production MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=16384
+ENV PATH=/usr/local/bin NODE_ENV=production NODE_OPTIONS=--use-openssl-ca MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=16384
 WORKDIR /
 LABEL org.opencontainers.image.title=berth org.opencontainers.image.licenses=Apache-2.0
 ENTRYPOINT ["/usr/local/bin/node"]

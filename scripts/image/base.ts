@@ -1,6 +1,6 @@
 /**
- * Builds the base of the image, which changes only with Node and the C library: the runtime, shared libraries and user
- * accounts.
+ * Builds the base of the image, which changes only with Node and the C library: the runtime, shared libraries, root
+ * certificates and user accounts.
  *
  * The libraries are copied from this machine, so another distribution gives a different digest. With glibc before 2.34
  * the image cannot resolve an API server by host name, because DNS is then a separate library that no program lists as
@@ -9,9 +9,11 @@
 import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
 import { installFile, installText } from "./files.ts";
 import { root, userId } from "./names.ts";
 import type { Platform } from "./platform.ts";
+import { installRootCertificates } from "./root-certificates.ts";
 import { emulatorPrefix, run } from "./tools.ts";
 
 /** The Debian packages of the shared libraries. Their licences are copied if they are present. */
@@ -34,6 +36,7 @@ export function installBase(platform: Platform, addons: readonly string[]): void
   installText(`root:x:0:\nberth:x:${userId}:\n`, join(rootFs, "etc/group"));
   // Resolve names through /etc/hosts and /etc/resolv.conf, which the kubelet provides.
   installText("hosts: files dns\n", join(rootFs, "etc/nsswitch.conf"));
+  installRootCertificates(rootCertificates, join(rootFs, "etc/ssl/certs"));
   installFile(join(nodeHome, "LICENSE"), join(rootFs, "licenses/node"), "data");
   installFile(join(root, "LICENSE"), join(rootFs, "licenses/berth"), "data");
   for (const name of libraryPackages) {

@@ -30,10 +30,14 @@ export const appDirectory = "app";
  * thread, and raises its mmap threshold after large allocations, so that it keeps even more. The two MALLOC settings
  * allow one arena and fix the threshold, so memory is returned after a spike in activity or a large API list response.
  * That saves 4 MiB in a speaker and 3 to 8 MiB in a controller.
+ *
+ * --use-openssl-ca saves 0.75 MiB in each (see root-certificates.ts). It is not in the manifest, because older images
+ * lack the certificate directory.
  */
 export const imageEnvironment: Readonly<Record<string, string>> = {
   PATH: "/usr/local/bin",
   NODE_ENV: "production",
+  NODE_OPTIONS: "--use-openssl-ca",
   MALLOC_ARENA_MAX: "1",
   MALLOC_MMAP_THRESHOLD_: "16384",
 };

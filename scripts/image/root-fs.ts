@@ -17,7 +17,7 @@ export async function buildRootFs(platform: Platform, version?: string): Promise
   prepareCrossBuild(platform);
   rmSync(platform.rootFs, { recursive: true, force: true });
   mkdirSync(platform.rootFs, { recursive: true });
-  // The base is the Node runtime, the shared libraries and the user accounts.
+  // The base is the Node runtime, the shared libraries, the root certificates and the user accounts.
   installBase(platform, nativeAddonPaths(platform));
   installNft(platform);
   // The app is the bundled controller and speaker programs, with their licences.
