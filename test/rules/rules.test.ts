@@ -57,7 +57,7 @@ describe("packageOwners", () => {
       "speaker/loop.ts",
       'import { connect } from "node:net";',
       [
-        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
+        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, lib/program/health-probe.ts, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
       ],
     ],
     [
