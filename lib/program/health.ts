@@ -99,7 +99,10 @@ function sendProbeResult(response: ServerResponse, problem: string | undefined):
 function send(response: ServerResponse, status: number, body: string, type = "text/plain; charset=utf-8"): void {
   // Close the connection after each response. With keep-alive, a client could stay connected to the old pod's process
   // during a rolling update, although that process is about to exit.
-  response.writeHead(status, { "content-type": type, connection: "close" }).end(body);
+  const headers = { "content-type": type, "content-length": Buffer.byteLength(body), connection: "close" };
+  // Node.js caches the Date header with a timer, which would wake the process once more after each probe.
+  response.sendDate = false;
+  response.writeHead(status, headers).end(body);
 }
 
 function listenError(options: HealthOptions, thrown: unknown): BerthError {

@@ -36,6 +36,13 @@ describe("startHealthServer", () => {
     expect(await request(await start(problems), path)).toEqual([status, body]);
   });
 
+  test("sends the body's length in bytes, and no Date header", async () => {
+    const { port } = await start({ ready: "é" });
+    const response = await fetch(`http://127.0.0.1:${port}/readyz`);
+    expect([response.headers.get("content-length"), response.headers.get("date")]).toEqual(["3", null]);
+    expect(await response.text()).toBe("é\n");
+  });
+
   test("metrics are served, other methods are not", async () => {
     const server = await start();
     const [status, body] = await request(server, "/metrics");
