@@ -54,6 +54,8 @@ export class Runner {
     const { state, effects, wakeAt } = stepSpeaker(this.#state, inputs, now);
     this.#state = state;
     for (const effect of effects) this.#execute(effect);
+    // Every step postpones the next tick. A timer that was left to fire early would cost a step of its own.
+    this.#timer.clear();
     this.#timer.set(wakeAt === Number.POSITIVE_INFINITY ? undefined : wakeAt, now);
     this.#options.onStep(state);
   }
