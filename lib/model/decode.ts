@@ -46,10 +46,9 @@ export function trimmedTexts(raw: Json | undefined): readonly string[] {
 
 /** The string-valued entries of an object, such as labels or annotations. */
 export function textMap(raw: Json | undefined): Labels {
-  const entries = Object.entries(fields(raw)).filter(
-    (entry): entry is [string, string] => typeof entry[1] === "string",
-  );
-  return Object.fromEntries(entries);
+  const copy = { ...fields(raw) };
+  for (const key of Object.keys(copy)) if (typeof copy[key] !== "string") delete copy[key];
+  return copy as Labels;
 }
 
 /** Parses the metadata of any object (Kubernetes API conventions, "Metadata"). Returns undefined if it has no name. */

@@ -5,7 +5,7 @@
 import { formatIp, type Ip, parseIp } from "../address/ip.ts";
 import { formatMac, parseMac } from "../address/mac.ts";
 import { parseCidr } from "../address/range.ts";
-import { memoize } from "../runtime/memoize.ts";
+import { memoize, memoizeByIdentity } from "../runtime/memoize.ts";
 import { asObject, asText, fields, items, type Json, parseJson, texts } from "./decode.ts";
 
 /**
@@ -107,8 +107,13 @@ export function interfaceMacs({ mac, bondMacs = [] }: Pick<SpeakerInterface, "ma
  * interface will announce the address, and it needs that order to make the same choice as this node.
  */
 export function serializeInterfaces(nodeInfo: { readonly interfaces: readonly SpeakerInterface[] }): string {
-  return JSON.stringify(
-    nodeInfo.interfaces.slice(0, INTERFACES_MAX).map((iface) => ({
+  return serializeInterfaceList(nodeInfo.interfaces);
+}
+
+/** Cached, because a speaker compares the text at every renewal of any Lease. */
+const serializeInterfaceList = memoizeByIdentity((interfaces: readonly SpeakerInterface[]) =>
+  JSON.stringify(
+    interfaces.slice(0, INTERFACES_MAX).map((iface) => ({
       name: iface.name,
       ...(iface.altNames === undefined || iface.altNames.length === 0 ? {} : { altNames: iface.altNames }),
       mac: iface.mac,
@@ -122,8 +127,8 @@ export function serializeInterfaces(nodeInfo: { readonly interfaces: readonly Sp
       address4: iface.address4,
       addresses: iface.addresses,
     })),
-  );
-}
+  ),
+);
 
 /** More than the nodes that should take part in layer 2, whose Leases each speaker receives. */
 const MAX_CACHED_ANNOTATIONS = 128;

@@ -13,3 +13,12 @@ export function memoize<T extends object>(compute: (key: string) => T, maxEntrie
     return result;
   };
 }
+
+/** Like `memoize`, for a function of an immutable object. Each result is kept for as long as its object is. */
+export function memoizeByIdentity<K extends object, T>(compute: (key: K) => T): (key: K) => T {
+  const results = new WeakMap<K, T>();
+  return (key) => {
+    if (!results.has(key)) results.set(key, compute(key));
+    return results.get(key) as T;
+  };
+}

@@ -21,6 +21,7 @@ export function storeWatchedObjects(batch: Batch, before: SpeakerState, inputs: 
     else if (input.type === "node") nodes.set(input.name, input.node);
     else if (input.type === "endpoints") endpoints.set(input.service, input.endpoints);
   }
+  if (vips.size + nodes.size + endpoints.size === 0 && batch.state.scan.next === before.scan.next) return;
   const state = {
     ...batch.state,
     vips: withChanges(before.vips, vips),
