@@ -23,6 +23,8 @@ const READS_PER_FIB_TRIE_READ = 12;
 export class KernelReader {
   readonly #post: (input: SpeakerInput) => void;
   #links: readonly Link[] | undefined;
+  /** The names of the usable interfaces among `#links`. */
+  #interfaces: readonly string[] = [];
   #readCount = 0;
   /** The routes and the settings (as JSON) of the last poll. While they are unchanged, nothing is derived again. */
   #lastRoutes: RouteTable | undefined;
@@ -44,6 +46,7 @@ export class KernelReader {
    */
   setLinks(links: readonly Link[]): void {
     this.#links = links;
+    this.#interfaces = usableInterfaces(links).map((iface) => iface.name);
     this.#lastRoutes = undefined;
     this.#lastPosted.delete("worker");
     this.read();
@@ -52,11 +55,10 @@ export class KernelReader {
   /** Reads everything and posts what has changed since the last read. Does nothing until the links are known. */
   read(): void {
     if (this.#links === undefined) return;
-    const interfaces = usableInterfaces(this.#links).map((iface) => iface.name);
     const routes = readRouteTable();
-    const arpIgnore = readKernelSetting("arp_ignore", interfaces);
-    const rpFilter = readKernelSetting("rp_filter", interfaces);
-    const proxyArp = readKernelSetting("proxy_arp", interfaces);
+    const arpIgnore = readKernelSetting("arp_ignore", this.#interfaces);
+    const rpFilter = readKernelSetting("rp_filter", this.#interfaces);
+    const proxyArp = readKernelSetting("proxy_arp", this.#interfaces);
     const isFibTrieDue = this.#readCount++ % READS_PER_FIB_TRIE_READ === 0;
     const settings = JSON.stringify([[...arpIgnore], [...rpFilter], [...proxyArp]]);
     if (routes === this.#lastRoutes && settings === this.#lastSettings && !isFibTrieDue) return;
