@@ -2,14 +2,12 @@
  * Wraps poll(2) for the frame worker. It also polls an eventfd, which the main thread writes to wake the worker after
  * posting a message to it.
  */
+import { writeSync } from "node:fs";
 import { checkSyscall, EINTR, errno, libc, POLLERR, POLLIN, SOCK_CLOEXEC, SOCK_NONBLOCK } from "./libc.ts";
 
 const POLLFD_BYTES = 8;
-/**
- * Check for messages from the main thread at least once in this many polls, even without a wake-up. At startup, the
- * main thread can post messages before it has been sent the eventfd's descriptor.
- */
-const MESSAGE_CHECK_EVERY_POLLS = 16;
+/** Writing this to an eventfd makes it ready. */
+export const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
 export class Poller {
   readonly wakeFd: number;
@@ -19,7 +17,6 @@ export class Poller {
   /** The index of each file descriptor in the pollfd array. */
   #slots: ReadonlyMap<number, number> = new Map();
   #readyCount = 0;
-  #pollCount = 0;
 
   constructor() {
     this.wakeFd = checkSyscall("eventfd", libc.eventfd(0, SOCK_NONBLOCK | SOCK_CLOEXEC));
@@ -40,7 +37,6 @@ export class Poller {
   /** Waits until a descriptor is ready or the timeout expires. Throws if poll(2) fails, except with EINTR. */
   wait(timeoutMs: number): void {
     this.#readyCount = libc.poll(this.#pollfds, this.#slots.size, timeoutMs);
-    this.#pollCount++;
     if (this.#readyCount < 0) {
       if (errno() !== EINTR) checkSyscall("poll", this.#readyCount);
       for (const slot of this.#slots.values()) this.#view.setInt16(slot * POLLFD_BYTES + 6, 0, true);
@@ -58,15 +54,13 @@ export class Poller {
     return (this.#view.getInt16(slot * POLLFD_BYTES + 6, true) & (POLLIN | POLLERR)) !== 0;
   }
 
-  /**
-   * Whether to check for messages from the main thread: it signalled the eventfd, no descriptor is ready, or the
-   * periodic check is due. Resets the eventfd.
-   */
-  shouldCheckMessages(): boolean {
-    if (this.isReady(this.wakeFd)) {
-      libc.read(this.wakeFd, this.#eventfdReadBuffer, this.#eventfdReadBuffer.length);
-      return true;
-    }
-    return this.#readyCount === 0 || this.#pollCount % MESSAGE_CHECK_EVERY_POLLS === 0;
+  /** Makes the eventfd ready for the next `wait`. */
+  wake(): void {
+    writeSync(this.wakeFd, EVENTFD_INCREMENT);
+  }
+
+  /** Call this before reading the messages, so that one posted meanwhile ends the next `wait`. */
+  resetWake(): void {
+    libc.read(this.wakeFd, this.#eventfdReadBuffer, this.#eventfdReadBuffer.length);
   }
 }

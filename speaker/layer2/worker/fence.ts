@@ -40,14 +40,14 @@ export type FenceReason = (typeof FENCE_REASONS)[number];
 export interface FenceState {
   /** When the last loop iteration began. */
   readonly loopAt: number;
-  /** When the last message from the main thread arrived. */
+  /** When the main thread was last known to run. */
   readonly mainAliveAt: number;
   /** The sequence number of the latest fence, or 0 before the first. `resume` must carry the same number. */
   readonly fence: number;
   readonly fenced: boolean;
   /** The length of the gap whose queued frames are being read. Undefined when not draining. */
   readonly drainingGapMs: number | undefined;
-  /** The main thread has been reported as unresponsive. Its next message clears this. */
+  /** The main thread has been reported as unresponsive. Its next sign of life clears this. */
   readonly isMainUnresponsive: boolean;
 }
 
@@ -58,13 +58,13 @@ export interface LostAddress {
 }
 
 export type FenceInput =
-  /** A loop iteration begins. This must be its first input. */
+  /** A loop iteration begins. Only `main-alive` may come before this input. */
   | { readonly type: "iteration" }
   /**
    * All frames that queued up during the gap have been read. `dropped` is the number that did not fit in the queues.
    */
   | { readonly type: "drained"; readonly dropped: number; readonly announced: readonly LostAddress[] }
-  /** Any message arrived from the main thread. */
+  /** A message arrived from the main thread, or it updated its time in `AliveTimes`. `now` is then that time. */
   | { readonly type: "main-alive" }
   | { readonly type: "resume"; readonly fence: number };
 
@@ -130,7 +130,7 @@ function onIteration(state: FenceState, now: number): FenceStep {
   const gapMs = now - state.loopAt;
   if (gapMs > LOOP_GAP_MS) {
     // The main thread was probably stalled too, so the gap does not count towards its timeout.
-    const mainAliveAt = state.mainAliveAt + gapMs;
+    const mainAliveAt = Math.min(state.mainAliveAt + gapMs, now);
     return { state: { ...state, loopAt: now, mainAliveAt, drainingGapMs: gapMs }, effects: [{ type: "drain" }] };
   }
   const next = { ...state, loopAt: now };

@@ -25,6 +25,7 @@ import {
   type ReconcileResult,
 } from "../sockets/interface-sockets.ts";
 import { AddressTable } from "./address-table.ts";
+import type { AliveTimes } from "./alive-times.ts";
 import { ConflictMonitor } from "./conflict-monitor.ts";
 import { DetectorRunner } from "./detector-runner.ts";
 import {
@@ -51,6 +52,7 @@ const ITERATION_INPUT: FenceInput = { type: "iteration" };
 
 export class FrameLoop {
   readonly #port: MessagePort;
+  readonly #alive: AliveTimes;
   readonly #counters = new Counters();
   readonly #sockets = new InterfaceSockets(this.#counters);
   readonly #sender = new FrameSender(this.#sockets, (result) => this.#onProbeResult(result));
@@ -93,8 +95,9 @@ export class FrameLoop {
   };
   readonly #post = (message: FromWorker): void => this.#port.postMessage(message);
 
-  constructor(port: MessagePort) {
+  constructor(port: MessagePort, alive: AliveTimes) {
     this.#port = port;
+    this.#alive = alive;
   }
 
   /**
@@ -116,19 +119,21 @@ export class FrameLoop {
 
   #runIteration(): void {
     this.#poller.wait(Math.ceil(Math.min(MAX_POLL_MS, Math.max(0, this.#wakeAt - bootMs()))));
+    const { mainAt } = this.#alive;
+    if (mainAt > this.#fence.mainAliveAt) this.#stepFence({ type: "main-alive" }, mainAt);
     this.#now = bootMs();
     if (isUneventfulIteration(this.#fence, this.#iterationAt, this.#now)) this.#iterationAt = this.#now;
     else this.#stepFence(ITERATION_INPUT);
     if (this.#poller.isReady(this.#links.fd)) this.#readLinks();
-    if (this.#poller.shouldCheckMessages()) this.#readMessages();
+    if (this.#poller.isReady(this.#poller.wakeFd)) this.#readMessages();
     if (this.#stopping) return;
     const hasMoreFrames = this.#readFrames();
     this.#runTimers(!hasMoreFrames);
     if (hasMoreFrames) this.#wakeAt = this.#now;
   }
 
-  #stepFence(input: FenceInput): void {
-    const { state, effects } = stepFence({ ...this.#fence, loopAt: this.#iterationAt }, input, this.#now);
+  #stepFence(input: FenceInput, now = this.#now): void {
+    const { state, effects } = stepFence({ ...this.#fence, loopAt: this.#iterationAt }, input, now);
     this.#fence = state;
     this.#iterationAt = state.loopAt;
     for (const effect of effects) this.#onFenceEffect(effect);
@@ -192,8 +197,10 @@ export class FrameLoop {
   }
 
   #readMessages(): void {
+    this.#poller.resetWake();
     const inbox = Inbox.gather(this.#nextMessage, MESSAGES_PER_ITERATION);
     if (inbox === undefined) return;
+    if (inbox.isFull) this.#poller.wake();
     this.#stepFence({ type: "main-alive" });
     this.#conflicts.onMainThreadAlive();
     for (const fence of inbox.resumedFences) this.#stepFence({ type: "resume", fence });
@@ -325,7 +332,7 @@ export class FrameLoop {
   /** Runs once a second, for work that is not urgent. */
   #runHousekeeping(): void {
     this.#housekeepingAt = this.#now + HOUSEKEEPING_MS;
-    this.#post({ type: "worker-alive" });
+    this.#alive.workerAt = this.#now;
     this.#checkDrops();
     if (this.#redirects.closeExpired(this.#now)) this.#watchSockets();
     if (this.#socketFailures.size > 0) this.#reconcile();

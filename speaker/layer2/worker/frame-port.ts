@@ -4,15 +4,17 @@
 import { closeSync, writeSync } from "node:fs";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../../lib/runtime/errors.ts";
+import { bootMs } from "../../sockets/libc.ts";
+import { EVENTFD_INCREMENT } from "../../sockets/poller.ts";
+import { AliveTimes } from "./alive-times.ts";
 import type { FromWorker, ToWorker } from "./messages.ts";
 
 const ALIVE_INTERVAL_MS = 1000;
 /**
- * A tick is one second, and the worker posts a message every second. The worker recovers from shorter stalls without a
- * restart.
+ * A tick is one second, and the worker shows that it is alive every second. The worker recovers from shorter stalls
+ * without a restart.
  */
 export const MAX_MISSED_TICKS = 10;
-const EVENTFD_INCREMENT = Uint8Array.from([1, 0, 0, 0, 0, 0, 0, 0]);
 
 /**
  * The worker's entry point is next to this file: the TypeScript source when running from source, otherwise a separate
@@ -28,6 +30,8 @@ export class FramePort {
   readonly #aliveTimer: NodeJS.Timeout;
   readonly #exited: Promise<void>;
   readonly #watchdog = new WorkerWatchdog();
+  readonly #alive = new AliveTimes();
+  #workerSeenAt = 0;
   #isHung = false;
   #callback: (message: FromWorker) => void = () => {};
   /** An eventfd that the worker polls along with its sockets. Writing to it wakes the worker to read its messages. */
@@ -47,7 +51,11 @@ export class FramePort {
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     const url = options.workerUrl ?? defaultWorkerUrl();
-    this.#worker = new Worker(url, { workerData: { port: port2 }, transferList: [port2], name: "berth-frames" });
+    this.#worker = new Worker(url, {
+      workerData: { port: port2, alive: this.#alive.buffer },
+      transferList: [port2],
+      name: "berth-frames",
+    });
     port1.on("message", (message: FromWorker) => this.#receive(message));
     this.#worker.on("error", (error) => {
       const message = `the frame worker exited: ${BerthError.from(error).message}`;
@@ -73,6 +81,10 @@ export class FramePort {
   /** Sends the message and wakes the worker. Does nothing after the worker has exited. */
   send(message: ToWorker): void {
     this.#port.postMessage(message.type === "table" ? { ...message, lossSeen: this.#lossSeen } : message);
+    this.#wakeWorker();
+  }
+
+  #wakeWorker(): void {
     if (this.#wakeFd !== undefined) writeSync(this.#wakeFd, EVENTFD_INCREMENT);
   }
 
@@ -89,7 +101,10 @@ export class FramePort {
   }
 
   #onAliveTimer(): void {
-    this.send({ type: "main-alive" });
+    this.#alive.mainAt = bootMs();
+    const { workerAt } = this.#alive;
+    if (workerAt > this.#workerSeenAt) this.#watchdog.onWorkerAlive();
+    this.#workerSeenAt = workerAt;
     if (this.#closing || !this.#watchdog.tick()) return;
     this.#isHung = true;
     const message = `the frame worker is stuck: its loop has not run for ${(MAX_MISSED_TICKS * ALIVE_INTERVAL_MS) / 1_000} s`;
@@ -97,9 +112,12 @@ export class FramePort {
   }
 
   #receive(message: FromWorker): void {
-    this.#watchdog.onWorkerMessage();
-    if (message.type === "worker-alive") return;
-    if (message.type === "ready") this.#wakeFd = message.wakeFd;
+    this.#watchdog.onWorkerAlive();
+    if (message.type === "ready") {
+      this.#wakeFd = message.wakeFd;
+      // The worker has not been woken for the messages sent so far.
+      this.#wakeWorker();
+    }
     if (message.type === "lost") this.#lossSeen = message.loss;
     // The worker has reported another host's announcement, and waits for a sign of life from this thread. Without a
     // prompt one, it assumes that this thread has stalled, and stops replying for the address.
@@ -130,12 +148,12 @@ export class FramePort {
  */
 export class WorkerWatchdog {
   /**
-   * Ticks since the worker's last message. Undefined before its first message. A worker that hangs that early is not
-   * restarted, but the pod then never becomes ready or acquires its Lease, so it is given no addresses.
+   * Ticks since the worker's last sign of life. Undefined before its first message. A worker that hangs that early is
+   * not restarted, but the pod then never becomes ready or acquires its Lease, so it is given no addresses.
    */
   #missedTicks: number | undefined;
 
-  onWorkerMessage(): void {
+  onWorkerAlive(): void {
     this.#missedTicks = 0;
   }
 

@@ -4,7 +4,8 @@
  * code that all traffic depends on would then be written in a second language.
  */
 import { type MessagePort, workerData } from "node:worker_threads";
+import { AliveTimes } from "./alive-times.ts";
 import { FrameLoop } from "./frame-loop.ts";
 
-const { port } = workerData as { readonly port: MessagePort };
-new FrameLoop(port).run();
+const { port, alive } = workerData as { readonly port: MessagePort; readonly alive: SharedArrayBuffer };
+new FrameLoop(port, new AliveTimes(alive)).run();

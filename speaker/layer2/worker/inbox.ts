@@ -15,6 +15,8 @@ export class Inbox {
   listen: Message<"listen"> | undefined;
   watch: Message<"watch"> | undefined;
   stop = false;
+  /** `gather` reached its limit, so more messages may be queued. */
+  isFull = false;
   /** The generations of all tables received. The worker confirms each, even if its table was replaced. */
   readonly generations: number[] = [];
   readonly announceRequests: AnnounceRequest[] = [];
@@ -29,7 +31,8 @@ export class Inbox {
     const inbox = new Inbox();
     for (let count = 1; message !== undefined; count++) {
       inbox.add(message);
-      message = count < limit ? next() : undefined;
+      inbox.isFull = count >= limit;
+      message = inbox.isFull ? undefined : next();
     }
     return inbox;
   }

@@ -52,9 +52,8 @@ export type ToWorker =
   /** Replaces the list of hosts that the failure detector probes. */
   | { readonly type: "watch"; readonly plan: WatchPlan }
   /**
-   * The main thread is alive. The worker stops replying to ARP and NDP if this message does not arrive for 3 s. When a
-   * `heard` message reports another host's announcement, the main thread sends this at once, to show that it is dealing
-   * with the announcement.
+   * When a `heard` message reports another host's announcement, the main thread sends this at once, to show that it is
+   * dealing with the announcement.
    */
   | { readonly type: "main-alive" }
   /**

@@ -98,7 +98,7 @@ export class SimProcess {
   /** Signals to the worker once a second that the main thread is alive, as the real frame port does. */
   #sendAlive(): void {
     if (this.dead) return;
-    this.worker.receive({ type: "main-alive" });
+    this.worker.onMainThreadTick();
     // A timer that comes due during a stall fires after it.
     this.#time.after(1_000, () => this.runOrDefer(() => this.#sendAlive()));
   }

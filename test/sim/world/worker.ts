@@ -50,6 +50,8 @@ export class SimWorker {
   #frozen = false;
   #dead = false;
   #lastAt = 0;
+  /** The main thread's time in the shared memory. */
+  #mainAt = 0;
   /** When the current timer fires. `#serial` invalidates older timers. */
   #timerAt = Number.POSITIVE_INFINITY;
   #serial = 0;
@@ -97,7 +99,7 @@ export class SimWorker {
     // The fence has not been checked yet, and the real worker replies to nothing before that.
     if (mutation.repliesToBacklog === true) replyToAll(this.#queue.frames, (address) => this.#held.has(address));
     this.#frozen = false;
-    this.#step({ type: "iteration" });
+    this.#checkFence();
     for (const frame of this.#queue.take().frames) this.#read(frame);
     while (this.#messages.length > 0) this.#readMessage();
     this.#runTimers();
@@ -119,6 +121,11 @@ export class SimWorker {
 
   onRequest(network: SimNetwork, address: string, reply: () => void, by: Partial<Requester> = NO_REQUESTER): void {
     this.#receive({ type: "request", iface: network.interface, address, reply, alarmBy: "", probeBy: "", ...by });
+  }
+
+  /** The main thread writes the time to the shared memory, which does not wake the worker. */
+  onMainThreadTick(): void {
+    this.#mainAt = this.#options.timeline.now;
   }
 
   /** Receives a message from the main thread, after a short delay. */
@@ -169,11 +176,16 @@ export class SimWorker {
   /** The real loop would have kept iterating between events, so the fence must not see a stall. */
   #iterate(): void {
     this.#fence = { ...this.#fence, loopAt: this.#options.timeline.now };
+    this.#checkFence();
+  }
+
+  #checkFence(): void {
+    if (this.#mainAt > this.#fence.mainAliveAt) this.#step({ type: "main-alive" }, this.#mainAt);
     this.#step({ type: "iteration" });
   }
 
-  #step(input: FenceInput): void {
-    const { state, effects } = stepFence(this.#fence, input, this.#options.timeline.now);
+  #step(input: FenceInput, now = this.#options.timeline.now): void {
+    const { state, effects } = stepFence(this.#fence, input, now);
     this.#fence = state;
     for (const effect of effects) this.#onFence(effect);
   }

@@ -88,8 +88,8 @@ test("applies the last table and listen set of an iteration, and confirms every 
 test("an iteration takes queued messages up to its limit, and leaves the rest for the next", () => {
   const waiting = [1, 2, 3].map((generation) => ({ type: "table", generation, entries: [] }) as const);
   const next = () => waiting.shift();
-  expect(Inbox.gather(next, 2)?.generations).toEqual([1, 2]);
-  expect(Inbox.gather(next, 2)?.generations).toEqual([3]);
+  expect(Inbox.gather(next, 2)).toMatchObject({ generations: [1, 2], isFull: true });
+  expect(Inbox.gather(next, 2)).toMatchObject({ generations: [3], isFull: false });
   expect(Inbox.gather(next, 2)).toBeUndefined();
 });
 

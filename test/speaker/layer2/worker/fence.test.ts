@@ -131,6 +131,12 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
     false,
   ],
   [
+    "only the worker frozen for 4 s, and then no signal from the main thread",
+    [[3900, MAIN_ALIVE], [4000, ITERATION], [4001, drained()], ...healthy(4050, 7050, false)],
+    [DRAIN, fenced(1, "main-silent", 3050)],
+    false,
+  ],
+  [
     "a resume that was decided before a second fence",
     [
       [6000, ITERATION],

@@ -5,16 +5,16 @@ const ticks = (watchdog: WorkerWatchdog, count: number): readonly boolean[] =>
   Array.from({ length: count }, () => watchdog.tick());
 const NONE = (count: number): readonly boolean[] => Array.from({ length: count }, () => false);
 
-test("reports an unresponsive worker once, after a fixed number of checks without a message", () => {
+test("reports an unresponsive worker once, after a fixed number of checks without a sign of life", () => {
   const watchdog = new WorkerWatchdog();
-  watchdog.onWorkerMessage();
+  watchdog.onWorkerAlive();
   expect(ticks(watchdog, MAX_MISSED_TICKS + 5)).toEqual([...NONE(MAX_MISSED_TICKS - 1), true, ...NONE(5)]);
 });
 
-test("any message resets the count", () => {
+test("any sign of life resets the count", () => {
   const watchdog = new WorkerWatchdog();
   for (let round = 0; round < 5; round++) {
-    watchdog.onWorkerMessage();
+    watchdog.onWorkerAlive();
     expect(ticks(watchdog, MAX_MISSED_TICKS - 1)).toEqual(NONE(MAX_MISSED_TICKS - 1));
   }
 });
