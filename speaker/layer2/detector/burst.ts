@@ -24,6 +24,8 @@ export interface TargetContext {
   readonly now: number;
   /** This step ran later than scheduled, so replies may have waited in the receive queue. */
   readonly isLate: boolean;
+  /** See `steadyTickBy`. */
+  readonly phaseMs: number;
   readonly effects: DetectorEffect[];
   /** All targets, as they were before this step. */
   readonly targets: ReadonlyMap<string, Target>;

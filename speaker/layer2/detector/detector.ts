@@ -44,6 +44,7 @@ import {
   REPEAT_INTERVAL_MS,
   STEADY_INTERVAL_MS,
   startProbe,
+  steadyTickBy,
   type Target,
   targetKey,
 } from "./target.ts";
@@ -63,6 +64,8 @@ export interface DetectorState {
   readonly targets: ReadonlyMap<string, Target>;
   /** For each interface, whether any host replies to this node's probes. */
   readonly connectivity: ConnectivityMap;
+  /** The offset of the steady ticks from the multiples of STEADY_INTERVAL_MS. See `steadyTickBy`. */
+  readonly phaseMs: number;
   /** The wake-up time that the last step requested. */
   readonly dueMs: number;
 }
@@ -91,24 +94,27 @@ interface StepContext {
   targets: ReadonlyMap<string, Target>;
   modifiedCopy: Map<string, Target> | undefined;
   connectivity: ConnectivityMap;
+  phaseMs: number;
   readonly effects: DetectorEffect[];
   readonly now: number;
   readonly isLate: boolean;
 }
 
 export function createDetector(): DetectorState {
-  return { targets: new Map(), connectivity: new Map(), dueMs: Number.POSITIVE_INFINITY };
+  return { targets: new Map(), connectivity: new Map(), phaseMs: 0, dueMs: Number.POSITIVE_INFINITY };
 }
 
 /** In each iteration of the worker's loop, pass the received replies and alarms (input "heard") before the "tick". */
 export function stepDetector(state: DetectorState, input: DetectorInput, now: number): DetectorStep {
   const effects: DetectorEffect[] = [];
   const isLate = now - state.dueMs > STALL_THRESHOLD_MS;
-  const { targets, connectivity } = state;
-  const step: StepContext = { targets, connectivity, modifiedCopy: undefined, effects, now, isLate };
+  const { targets, connectivity, phaseMs } = state;
+  const step: StepContext = { targets, connectivity, phaseMs, modifiedCopy: undefined, effects, now, isLate };
   switch (input.type) {
     case "plan":
       step.targets = applyPlan(state, input.plan, now);
+      // The first target that is probed continuously sets the phase.
+      if (![...targets.values()].some(isProbedContinuously)) step.phaseMs = Math.floor(now) % STEADY_INTERVAL_MS;
       step.connectivity = retainInterfaces(
         connectivity,
         input.plan.segments.map((segment) => segment.interface),
@@ -141,11 +147,11 @@ function storeTarget(step: StepContext, target: Target): void {
   step.targets = step.modifiedCopy;
 }
 
-function finishStep({ targets, connectivity, effects }: StepContext): DetectorStep {
+function finishStep({ targets, connectivity, phaseMs, effects }: StepContext): DetectorStep {
   let earliest = Number.POSITIVE_INFINITY;
   for (const target of targets.values()) earliest = Math.min(earliest, targetWakeAt(target));
   return {
-    state: { targets, connectivity, dueMs: earliest },
+    state: { targets, connectivity, phaseMs, dueMs: earliest },
     effects,
     wakeAt: earliest === Number.POSITIVE_INFINITY ? undefined : earliest,
   };
@@ -173,8 +179,8 @@ function applyPlan(state: DetectorState, plan: WatchPlan, now: number): Readonly
 }
 
 function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
-  // A target's three watchers must not probe in lockstep. Hashing this node's address gives each a different phase.
-  const phase = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
+  // Hashing this node's address keeps nodes that start together from probing the same target at once.
+  const spread = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
   const target: MutableTarget = {
     key,
     plan,
@@ -187,7 +193,7 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     lossStreak: { count: 0, sinceMs: now },
     nextVipIndex: 0,
     dueAt: Number.POSITIVE_INFINITY,
-    keepaliveAt: now + phase * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
+    keepaliveAt: now + spread * Math.max(STEADY_INTERVAL_MS, targetCount * FIRST_PROBE_SPACING_MS),
     pending: [],
     burst: undefined,
     lastBurstMs: Number.NEGATIVE_INFINITY,
@@ -197,7 +203,7 @@ function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targe
     rtt: { sinceMs: now, worstMs: 0, previousWorstMs: 0 },
   };
   target.vips = probeableVips(target);
-  return isProbedContinuously(target) ? { ...target, dueAt: now + phase * STEADY_INTERVAL_MS } : target;
+  return isProbedContinuously(target) ? { ...target, dueAt: now + spread * STEADY_INTERVAL_MS } : target;
 }
 
 function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, now: number): Target {
@@ -253,10 +259,10 @@ function remainingVerdict(
 }
 
 function modifyTarget(step: StepContext, target: Target, change: (context: TargetContext) => void): void {
-  const { targets, effects, now, isLate } = step;
+  const { targets, effects, now, isLate, phaseMs } = step;
   const updated: MutableTarget = { ...target };
   const nodesToProbe: string[] = [];
-  change({ target: updated, now, isLate, effects, targets, nodesToProbe });
+  change({ target: updated, now, isLate, phaseMs, effects, targets, nodesToProbe });
   storeTarget(step, updated);
   updateConnectivity(step, target, updated);
   for (const key of nodesToProbe) probeNodeAddress(step, key);
@@ -373,7 +379,8 @@ function sendKeepalive(context: TargetContext, targetCount: number): void {
   const { target, now, nodesToProbe } = context;
   const needsSpeakerReply = target.lastReplyMs !== undefined && !target.hasSpeakerReplied && target.vips.length > 0;
   const isKnown = target.lastReplyMs !== undefined && target.lossStreak.count === 0 && !needsSpeakerReply;
-  target.keepaliveAt = now + keepaliveDelayMs(isKnown ? KEEPALIVE_INTERVAL_MS : REPEAT_INTERVAL_MS, targetCount);
+  const delayMs = keepaliveDelayMs(isKnown ? KEEPALIVE_INTERVAL_MS : REPEAT_INTERVAL_MS, targetCount);
+  target.keepaliveAt = steadyTickBy(context.phaseMs, now + delayMs);
   // Forget the MAC of an unresponsive gateway, in case it has changed. The next probe is then broadcast.
   if (
     target.plan.node === "" &&

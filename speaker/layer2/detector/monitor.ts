@@ -23,6 +23,7 @@ import {
   REPEAT_INTERVAL_MS,
   REPLY_TIMEOUT_MIN_MS,
   STEADY_INTERVAL_MS,
+  steadyTickBy,
   type Target,
 } from "./target.ts";
 import type { ProbeKind } from "./types.ts";
@@ -78,9 +79,7 @@ function mayBePaused({ reported, lossStreak }: Target, now: number): boolean {
 function tickSteady(context: TargetContext): void {
   const { target, now } = context;
   const address = nextVip(target);
-  // Schedule from the previous due time, so that the nodes that probe this target stay staggered. If this thread has
-  // fallen behind, schedule from now.
-  target.dueAt = target.dueAt + STEADY_INTERVAL_MS > now ? target.dueAt + STEADY_INTERVAL_MS : now + STEADY_INTERVAL_MS;
+  target.dueAt = steadyTickBy(context.phaseMs, now + STEADY_INTERVAL_MS);
   if (address !== undefined) sendProbe(context, "vip", address);
 }
 

@@ -162,6 +162,17 @@ export function isFromTarget({ mac, plan }: Target, sender: string): boolean {
   return mac === sender || plan.bondMacs?.includes(sender) === true;
 }
 
+/**
+ * The last steady tick at or before `latestMs`. A node sends all its steady probes and keepalives in these ticks,
+ * because its idle CPU time depends mostly on how often it wakes.
+ *
+ * Nodes do not align their ticks with each other, although that would save more wake-ups. The first watcher to lose a
+ * probe alerts the others, so watchers that are kept in lockstep would detect a failure later on average.
+ */
+export function steadyTickBy(phaseMs: number, latestMs: number): number {
+  return phaseMs + Math.floor((latestMs - phaseMs) / STEADY_INTERVAL_MS) * STEADY_INTERVAL_MS;
+}
+
 function replyTimeoutMs(target: Target): number {
   const worst = Math.max(target.rtt.worstMs, target.rtt.previousWorstMs);
   return Math.min(REPLY_TIMEOUT_MAX_MS, Math.max(REPLY_TIMEOUT_MIN_MS, 3 * worst));

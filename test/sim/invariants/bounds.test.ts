@@ -210,7 +210,8 @@ describe("an overlap longer than its bound is reported", () => {
     const { cluster, holder } = settledCluster({ mutation: { ignoresAnnouncements: true } });
     cluster.setApiUp(false);
     injectFault(cluster, "power", holder, FOR_LONG_MS);
-    cluster.run(1_400);
+    // The second starts within 450 ms, depending on when between two probes the holder died.
+    cluster.run(1_500);
     expect(cluster.invariants.violations).toEqual([]);
     expect(cluster.invariants.longestOverlapMs).toBeGreaterThan(1_000);
     for (const node of cluster.names) if (node !== holder) forceAnnouncing(cluster, node, 400);

@@ -152,7 +152,8 @@ describe("the witnesses of a burst", () => {
     const { segment, silent } = createSegment({ targets: known });
     for (segment.run(2_000), segment.probes.length = 0; probesTo("b", segment) === 0; ) segment.run(10);
     segment.probes.length = 0;
-    for (let at = 0; at < 15; at++) {
+    // Each round takes 200 ms, so they end before the next background probe.
+    for (let at = 0; at < 14; at++) {
       silent.add("a");
       // The regular probe and two burst probes are lost.
       const count = segment.probes.length;

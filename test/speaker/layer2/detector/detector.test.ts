@@ -27,6 +27,22 @@ describe("in steady state", () => {
     expect(segment.reports).toEqual([]);
   });
 
+  test("sends the probes for all targets in one tick, whenever each became a holder", () => {
+    const a = targetPlan("a", { vips: TARGETS, watched: true });
+    const { segment } = createSegment({ targets: [a, targetPlan("b"), GATEWAY] });
+    segment.run(1_037);
+    const b = targetPlan("b", { vips: ["10.0.0.200"], watched: true });
+    const defaultReply = segment.answer;
+    segment.answer = (probe) => (b.vips.includes(probe.address) ? b.mac : defaultReply(probe));
+    segment.input({ type: "plan", plan: planOf(a, b, GATEWAY) });
+    segment.run(4_000);
+    segment.probes.length = 0;
+    segment.run(30_000);
+    expect(new Set(segment.probes.map(({ at }) => at)).size).toBe(300);
+    const countFor = (address: string) => segment.probes.filter(({ probe }) => probe.address === address).length;
+    expect(["10.0.0.200", a.address4, b.address4, GATEWAY.address4].map(countFor)).toEqual([300, 10, 10, 10]);
+  });
+
   test("accepts replies from any bond member MAC listed in the target's Lease (balance-alb)", () => {
     const other = "02:00:00:00:00:bb";
     for (const bondMacs of [[other], []]) {
