@@ -44,6 +44,11 @@ const GATEWAY_RECOVERY_INTERVAL_MS = 30_000;
 const KEEPALIVE_SPACING_MS = 100;
 /** A node that has been gone for longer than this is assumed to be switched off rather than paused. */
 const PAUSE_MAX_MS = 600_000;
+/**
+ * The probe interval for a node that may be paused. Once it is back, two nodes announce its former addresses until the
+ * next probe, and for 200 ms more. The rest of the 1.2 s that docs/architecture.md allows is for scheduling delays.
+ */
+const PAUSED_INTERVAL_MS = 500;
 
 /** The time until a target's next keepalive. */
 export function keepaliveDelayMs(intervalMs: number, targetCount: number): number {
@@ -59,14 +64,15 @@ export function tickTarget(context: TargetContext): void {
   else if (now >= target.dueAt) tickSteady(context);
   if (mayBePaused(target, now)) {
     const paused = [...context.targets.values()].filter((other) => mayBePaused(other, now));
-    target.keepaliveAt = Math.min(target.keepaliveAt, now + keepaliveDelayMs(REPEAT_INTERVAL_MS, paused.length));
+    const delayMs = keepaliveDelayMs(PAUSED_INTERVAL_MS, paused.length);
+    target.keepaliveAt = Math.min(target.keepaliveAt, steadyTickBy(context.phaseMs, now + delayMs));
   }
 }
 
 /**
- * Whether the target is gone but may only be paused, like a suspended VM. When it wakes it goes on replying for
- * addresses that other nodes have since taken over. It is therefore probed more often, to notice its return within a
- * second on a segment of any size.
+ * Whether the target is gone but may only be paused, like a suspended VM, or cut off. When it returns it goes on
+ * replying for addresses that other nodes have since taken over. It is therefore probed more often, to notice its
+ * return within half a second on a segment of any size.
  *
  * After PAUSE_MAX_MS, or if this speaker restarted during the pause, it gets only the usual keepalives: 0.1 s apart per
  * target, and at least a second. During an API outage, the resumed node replies for its former addresses until that

@@ -25,7 +25,9 @@ export interface OverlapConditions {
 /** The interval between the five rounds of announcements. */
 const ROUND_MS = 1_100;
 /** The interval at which a failed node is probed. */
-const PROBE_MS = 1_000;
+const PROBE_MS = 500;
+/** The allowance for late timers and slow threads on a real node. */
+const SCHEDULING_MS = 500;
 /** The time that a holder allows for reading the record after it sees a peer announce its address. */
 const READ_MS = 200;
 /** How long the worker waits for its main thread, and how long it treats an address as new. */
@@ -39,8 +41,8 @@ const HEALTHY: Bound = {
 };
 const OVERLAP: Bound = {
   name: "hand-over or fault",
-  // The worst case: a paused node resumes, is probed, sees the holder announce, and cannot read the record.
-  ms: PROBE_MS + READ_MS,
+  // The worst case: a paused or cut-off node returns, is probed, sees the holder announce, and cannot read the record.
+  ms: PROBE_MS + READ_MS + SCHEDULING_MS,
   docsQuote: "During a hand-over or after a fault | 1.2 s",
 };
 

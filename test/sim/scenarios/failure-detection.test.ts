@@ -233,7 +233,7 @@ test.each(firstSeeds(3))(
 describe("a paused machine whose clocks show no gap", () => {
   test.each([
     ["with the API", false, 150],
-    // The new holder's next probe within a second, then 200 ms for a read that times out, with 2 % clock drift.
+    // The new holder's next probe within half a second, then 200 ms for a read that times out, with 2 % clock drift.
     ["when neither it nor the new holder has API access", true, 1_230],
   ])("learns that it has lost its addresses, %s", (_, withoutApi, withinMs) => {
     const { cluster, holder } = settledCluster({ addresses: 4 });

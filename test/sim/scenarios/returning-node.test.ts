@@ -85,6 +85,22 @@ test("one of two nodes that was briefly unplugged, losing API access too, replac
   expect(measureGap(withApi(CABLE), { nodes: 2 }, 4_500)).toBeLessThan(500);
 });
 
+// No node probes continuously across this partition, so only the probes of a node that is gone reveal its end.
+// Without clock drift, the nodes send those at the same moment, which is the worst case.
+test.each(Array.from({ length: 10 }, (_, index) => 8_000 + index * 100))(
+  "after a partition of %i ms that cut off the holder of all addresses, two nodes announce for at most 700 ms",
+  (partitionMs) => {
+    const { cluster, holder } = settledCluster({ nodes: 3, addresses: 1, drift: 0 });
+    cluster.setApiReachable(holder, false);
+    const heal = SPLIT(cluster, holder);
+    cluster.run(partitionMs);
+    heal();
+    cluster.run(3_000);
+    expect(cluster.invariants.longestOverlapMs).toBeGreaterThan(0);
+    expect(cluster.invariants.longestOverlapMs).toBeLessThanOrEqual(700);
+  },
+);
+
 test("a node that returns five seconds after a power loss does not reclaim its addresses", () => {
   const { cluster, holder } = settledCluster({ addresses: 4 });
   injectFault(cluster, "power", holder, 5_000);
