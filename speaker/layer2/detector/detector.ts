@@ -274,6 +274,7 @@ function updateConnectivity(step: StepContext, before: Target, after: Target): v
   const lost = after.lossStreak.count - before.lossStreak.count;
   if (after.lastReplyMs !== before.lastReplyMs) step.connectivity = recordReply(previous, before);
   else if (lost > 0) step.connectivity = recordLosses(previous, after, lost, step.targets, step.now);
+  if (step.connectivity === previous) return;
   step.effects.push(...connectivityEffects(previous, step.connectivity, interfaceName, step.targets, step.now));
 }
 
@@ -293,7 +294,8 @@ function probeNodeAddress(step: StepContext, key: string): void {
  * Any host that replies for the gateway's address is taken to be the gateway.
  */
 function onDetectorReply(step: StepContext, reply: DetectorReply): void {
-  let [isFromPeer, isForSuspectTarget] = [false, false];
+  let isFromPeer = false;
+  let isForSuspectTarget = false;
   for (const target of step.targets.values()) {
     if (target.segment.interface !== reply.interface) continue;
     const isGateway = target.plan.node === "" && nodeAddress(target) === reply.address;

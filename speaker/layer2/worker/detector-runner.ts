@@ -98,7 +98,8 @@ export class DetectorRunner {
    */
   tick(now: number, isDrained: boolean): number {
     if (this.#replies.length > 0 || this.#alarms.length > 0) {
-      const [replies, alarms] = [this.#replies, this.#alarms];
+      const replies = this.#replies;
+      const alarms = this.#alarms;
       this.#replies = [];
       this.#alarms = [];
       this.#counters.add("liveness-answered", replies.length);
@@ -113,16 +114,16 @@ export class DetectorRunner {
     const { state, effects, wakeAt } = stepDetector(this.#detector, input, now);
     this.#detector = state;
     this.#wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
-    for (const effect of effects) this.#report(effect, now);
-    const probeFrames = effects.flatMap((effect) =>
-      effect.type === "send-probe" ? [toOutgoingFrame(effect.probe)] : [],
-    );
+    const probeFrames: OutgoingFrame[] = [];
+    for (const effect of effects) {
+      if (effect.type === "send-probe") probeFrames.push(toOutgoingFrame(effect.probe));
+      else this.#report(effect, now);
+    }
     if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
   }
 
   /** Posts a finding to the main thread. */
-  #report(effect: DetectorEffect, now: number): void {
-    if (effect.type === "send-probe") return;
+  #report(effect: Exclude<DetectorEffect, { type: "send-probe" }>, now: number): void {
     // Replies can be forged at any rate, so these reports are rate-limited. They count against the limit for peers.
     if (effect.type === "heard" && !this.#limiter.tryAcquire(effect.address, effect.kind, true, now)) {
       this.#counters.add("heard-not-told");
