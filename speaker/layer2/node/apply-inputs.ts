@@ -224,7 +224,6 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
       onPeerReturned(batch, message.node, message.interface);
       return;
     case "ready":
-    case "worker-alive":
     case "counters":
     case "failed":
     case "invalid-address":

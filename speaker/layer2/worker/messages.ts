@@ -66,8 +66,6 @@ export type ToWorker =
 export type FromWorker =
   /** The loop has started. `wakeFd` is an eventfd that only FramePort uses, to interrupt the worker's poll. */
   | { readonly type: "ready"; readonly wakeFd: number }
-  /** Sent once a second to show that the loop is running. Consumed by FramePort. */
-  | { readonly type: "worker-alive" }
   /** All links, sent on every change. Driven by rtnetlink events, not by polling. */
   | { readonly type: "links"; readonly links: readonly Link[] }
   /** From now on no frame is sent for an address that is not in this generation of the table. */
