@@ -5,7 +5,20 @@
  * These options were tried and rejected, because they save little or cost CPU time: --lite-mode, --jitless,
  * --max-opt=0, --no-maglev, --v8-pool-size, --single-threaded-gc, --no-memory-pool, --managed-zone-memory,
  * --heap-growing-percent, --flush-code-based-on-time, --initial-old-space-size, more malloc settings, and a manual
- * collection after start-up. To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
+ * collection after start-up. So were these, measured on an idle speaker:
+ *
+ * - --no-node-snapshot saves 1.1 MiB, but a restarted speaker takes 0.35 s longer, and its peers wait only 2 s.
+ * - --max-optimized-bytecode-size=0 saves 1 to 2 MiB, but leaves even a flood of requests to the interpreter.
+ * - --bytecode-old-age=1 saves 1.2 MiB, but the main thread then spends more time recompiling.
+ * - --memory-reducer-gc-count=1 saves about 80 ms of CPU time once, 30 s after start-up, and costs up to 0.3 MiB.
+ * - Lower thresholds for Maglev cost 3 MiB, and the compiler uses more CPU time than the worker saves.
+ * - Loading BGP, nftables, DHCP and IPv6 prefixes on demand would save at most 0.6 MiB, and BGP must watch its peers
+ *   anyway. Loading js-yaml on demand and dropping pino's unused modules saves 0.2 MiB, and bypassing koffi's loader
+ *   0.2 MiB per thread. Minified names save 0.3 MiB, but make stack traces unreadable.
+ * - The worker's `resourceLimits`, --minor-ms, --memory-saver-mode and --no-parallel-scavenge save nothing.
+ * - A start-up snapshot of the bundle costs 9.5 MiB, and Node aborts if asked to add the speaker's built-in modules.
+ *
+ * To inspect the heap, add `--heapsnapshot-signal=SIGUSR2` to the pod's command.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
