@@ -30,7 +30,7 @@ import {
   resetLosses,
   retainInterfaces,
 } from "./connectivity.ts";
-import { keepaliveDelayMs, onReply, targetWakeAt, tickTarget } from "./monitor.ts";
+import { choosePhaseMs, keepaliveDelayMs, onReply, targetWakeAt, tickTarget } from "./monitor.ts";
 import {
   type ActiveVerdict,
   canBeDeclaredFailed,
@@ -113,8 +113,7 @@ export function stepDetector(state: DetectorState, input: DetectorInput, now: nu
   switch (input.type) {
     case "plan":
       step.targets = applyPlan(state, input.plan, now);
-      // The first target that is probed continuously sets the phase.
-      if (![...targets.values()].some(isProbedContinuously)) step.phaseMs = Math.floor(now) % STEADY_INTERVAL_MS;
+      step.phaseMs = choosePhaseMs(phaseMs, [...targets.values()], [...step.targets.values()]);
       step.connectivity = retainInterfaces(
         connectivity,
         input.plan.segments.map((segment) => segment.interface),
@@ -179,7 +178,7 @@ function applyPlan(state: DetectorState, plan: WatchPlan, now: number): Readonly
 }
 
 function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
-  // Hashing this node's address keeps nodes that start together from probing the same target at once.
+  // A target's three watchers must not probe in lockstep. Hashing this node's address gives each a different phase.
   const spread = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
   const target: MutableTarget = {
     key,

@@ -55,6 +55,15 @@ export function keepaliveDelayMs(intervalMs: number, targetCount: number): numbe
   return Math.max(intervalMs, targetCount * KEEPALIVE_SPACING_MS);
 }
 
+/**
+ * The phase of the steady ticks after the watch plan has changed. The first target that is probed continuously sets it,
+ * and it stays for as long as any target is.
+ */
+export function choosePhaseMs(phaseMs: number, before: readonly Target[], after: readonly Target[]): number {
+  const first = before.some(isProbedContinuously) ? undefined : after.find(isProbedContinuously);
+  return first === undefined ? phaseMs : Math.floor(first.dueAt) % STEADY_INTERVAL_MS;
+}
+
 /** Handles timed-out probes, then sends the probes that are due. */
 export function tickTarget(context: TargetContext): void {
   const { target, now } = context;
