@@ -9,7 +9,8 @@ import { cpuSeconds, memoryOfProcess } from "../processes.ts";
 import type { VersusFixture } from "./fixture.ts";
 import type { Figures } from "./table.ts";
 
-const SETTLE_MS = 20_000;
+/** V8 runs two full garbage collections about 35 s after a process starts, which are no part of its idle cost. */
+const SETTLE_MS = 60_000;
 /** CPU time is counted in ticks of 10 ms, so the resolution is a quarter of a millicore. */
 const WINDOW_MS = 40_000;
 const DAY_MS = 86_400_000;
