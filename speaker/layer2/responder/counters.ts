@@ -48,7 +48,7 @@ type CounterName =
   | "heard-not-told"
   /** Frames dropped because the receive queue was full (PACKET_STATISTICS). */
   | "receive-dropped"
-  /** Stalls of the worker's loop of more than 210 ms. */
+  /** Stalls of the worker's loop of more than 150 ms. */
   | "gaps"
   /** Frames that queued up during those stalls. They are read only to learn whether an address was taken over. */
   | "evidence"

@@ -3,7 +3,7 @@
  * taken over its addresses in the meantime. A "gap" is the time between two iterations of the worker's loop. The main
  * thread ends a fence with `resume`, once it has checked with the API server which addresses are still this node's.
  *
- *     running ──gap > 210 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
+ *     running ──gap > 150 ms──▶ draining ──queue read──▶ running   (minus addresses that peers announced)
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
  *        └── main thread unresponsive for 3 s ─────────────────────────────▶ fenced ──resume──▶ running
  *
@@ -14,17 +14,10 @@
 import { assertNever } from "../../../lib/runtime/errors.ts";
 
 /**
- * The longest time for which the loop sleeps. It is a little over the interval of the failure detector's probes, so
- * that a node that sends or receives those never wakes just for this limit.
+ * The loop polls for at most 50 ms, so this is three missed iterations. Polling for 110 ms saves a millicore, but needs
+ * a gap of 210 ms, which slows the simulated failover between stalling speakers from 0.7 to 0.9 s at the median.
  */
-export const MAX_POLL_MS = 110;
-/**
- * A longer gap counts as a stall. On a loaded node, the loop may thus wake 100 ms late. The gap must stay below the
- * shortest stall that can lead to a take-over: a peer needs at least 230 ms to lose all the probes for a verdict.
- */
-export const LOOP_GAP_MS = MAX_POLL_MS + 100;
-/** Replies are discarded if the iteration that received the requests began longer ago than this. */
-const REPLY_DEADLINE_MS = 150;
+const LOOP_GAP_MS = 150;
 /**
  * After a gap longer than this, the worker fences itself even if no peer's announcement is in the receive queue. A peer
  * that takes an address over sends announcements for under five seconds. If the worker missed them during the gap, it
@@ -99,7 +92,7 @@ export function mayReply(state: FenceState): boolean {
 
 /** Whether replies to a batch received in the iteration that began at `loopAt` may still be sent at `now`. */
 export function isInTime(loopAt: number, now: number): boolean {
-  return now - loopAt <= REPLY_DEADLINE_MS;
+  return now - loopAt <= LOOP_GAP_MS;
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The worker's main loop. Each iteration runs:
  *
- *     poll (at most 110 ms) → fence → links → messages → frames → timers → send
+ *     poll (at most 50 ms) → fence → links → messages → frames → timers → send
  *
  * The fence stops replies after a stall, since peers may have taken the addresses over meanwhile. It is checked before
  * anything that has queued up is processed. The failure detector runs between frames and timers, because it must see
@@ -34,7 +34,6 @@ import {
   type FenceInput,
   isInTime,
   isUneventfulIteration,
-  MAX_POLL_MS,
   mayReply,
   stepFence,
 } from "./fence.ts";
@@ -45,6 +44,7 @@ import { RedirectCorrector } from "./redirects.ts";
 import { SameSegmentDetector } from "./same-segment.ts";
 import { FrameSender, type ProbeResult } from "./sender.ts";
 
+const MAX_POLL_MS = 50;
 /** Further messages wait for the next iteration. */
 const MESSAGES_PER_ITERATION = 4096;
 const HOUSEKEEPING_MS = 1000;

@@ -22,7 +22,7 @@ import type { SimNetwork } from "./network.ts";
 import { interfaceFor } from "./objects.ts";
 import { SimSender } from "./sender.ts";
 
-/** How often an idle worker checks that its main thread is alive. The real one does so about ten times a second. */
+/** How often an idle worker checks that its main thread is alive. The real one does so twenty times a second. */
 const IDLE_MS = 500;
 
 export interface WorkerOptions extends Omit<SimDetectorOptions, "onReply"> {

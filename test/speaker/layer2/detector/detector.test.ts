@@ -1,5 +1,4 @@
 import { describe, expect, test } from "@jest/globals";
-import { LOOP_GAP_MS } from "../../../../speaker/layer2/worker/fence.ts";
 import { longTest } from "../../../long-test.ts";
 import { createSegment, GATEWAY, macOf, planOf, TARGETS, targetPlan } from "./simulated-segment.ts";
 
@@ -314,9 +313,8 @@ describe("stalls, delays and loss", () => {
   });
 });
 
-test("detects a dead target within 350 ms, whatever the phase, but not before the target would notice a stall", () => {
+test("detects a dead target within 350 ms, whatever the phase", () => {
   const found = Array.from({ length: 200 }, (_, seed) => dieAfter(seed)).sort((left, right) => left - right);
   expect(found.at(-1)).toBeLessThanOrEqual(350);
   expect(found[0]).toBeGreaterThanOrEqual(230);
-  expect(found[0]).toBeGreaterThan(LOOP_GAP_MS);
 });

@@ -44,13 +44,13 @@ const fenced = (fence: number, reason: string, gapMs: number) => ({ type: "fence
 
 const CASES: readonly (readonly [string, readonly Timed[], readonly object[], boolean])[] = [
   ["a healthy minute", healthy(0, 60_000), [], true],
-  ["a gap of 210 ms", [[210, ITERATION]], [], true],
-  ["a gap of 211 ms, until the queue is read", [[211, ITERATION]], [DRAIN], false],
+  ["a gap of 150 ms", [[150, ITERATION]], [], true],
+  ["a gap of 151 ms, until the queue is read", [[151, ITERATION]], [DRAIN], false],
   [
-    "a gap of 211 ms, after the queue is read",
+    "a gap of 151 ms, after the queue is read",
     [
-      [211, ITERATION],
-      [212, drained()],
+      [151, ITERATION],
+      [152, drained()],
     ],
     [DRAIN],
     true,
@@ -85,19 +85,19 @@ const CASES: readonly (readonly [string, readonly Timed[], readonly object[], bo
   [
     "a gap with dropped frames",
     [
-      [300, ITERATION],
-      [301, drained(1)],
+      [200, ITERATION],
+      [201, drained(1)],
     ],
-    [DRAIN, fenced(1, "drops", 300)],
+    [DRAIN, fenced(1, "drops", 200)],
     false,
   ],
   [
     "a gap with both a peer's announcement and dropped frames",
     [
-      [300, ITERATION],
-      [301, drained(9, LOST)],
+      [200, ITERATION],
+      [201, drained(9, LOST)],
     ],
-    [DRAIN, { type: "lost", addresses: LOST }, fenced(1, "drops", 300)],
+    [DRAIN, { type: "lost", addresses: LOST }, fenced(1, "drops", 200)],
     false,
   ],
   ["a main thread unresponsive for 3 s", healthy(0, 3000, false), [], true],
@@ -199,7 +199,7 @@ describe("an ordinary loop iteration", () => {
     const wrong: unknown[] = [];
     for (let gap = 0; gap < 8000; gap += 1) {
       const now = state.loopAt + gap;
-      for (const loopAt of [state.loopAt, Math.max(state.loopAt, now - 210), Math.max(state.loopAt, now - 211)]) {
+      for (const loopAt of [state.loopAt, Math.max(state.loopAt, now - 150), Math.max(state.loopAt, now - 151)]) {
         const before = { ...state, loopAt };
         const step = stepFence(before, ITERATION, now);
         const same = { state: { ...before, loopAt: now }, effects: [] };
@@ -210,6 +210,6 @@ describe("an ordinary loop iteration", () => {
       }
     }
     expect(wrong).toEqual([]);
-    expect(plain).toBeGreaterThan(210);
+    expect(plain).toBeGreaterThan(150);
   });
 });
