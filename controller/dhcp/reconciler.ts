@@ -143,7 +143,7 @@ export class DhcpReconciler {
     // Only a renewal that this leader has seen counts. To a controller that has just started, a node that has been off
     // for days looks alive, and a standby's watch may have stalled before the report that the last leader acted on.
     const trustedAfterMs = Math.max(this.#beganMs, clock.monotonicMs() - LEASE_EXPIRY_MS);
-    const isRunning = (node: string) => renewals.renewedMs(node) > trustedAfterMs && !renewals.isFirstSeen(node);
+    const isRunning = (node: string) => renewals.hasRenewedSince(node, trustedAfterMs);
     const reports = combineReports(leases.list().filter((lease) => lease.dhcpReportsJson && isRunning(lease.node)));
     allocations.dhcp.reports = reports;
     const changed = [...listLeases(allocations).values()].filter(

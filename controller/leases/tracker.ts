@@ -43,6 +43,11 @@ export class LeaseTracker {
     return this.#entries.get(node)?.isFirstSeen === true;
   }
 
+  /** Whether a renewal was seen after `sinceMs`. The first sight of a Lease does not count. */
+  hasRenewedSince(node: string, sinceMs: number): boolean {
+    return !this.isFirstSeen(node) && this.renewedMs(node) > sinceMs;
+  }
+
   /** When any Lease was last renewed, including those deleted since. */
   get latestRenewalMs(): number {
     return this.#latestRenewalMs;

@@ -117,7 +117,7 @@ export class PrefixTracker {
     const trustedAfterMs = current === undefined ? Number.NEGATIVE_INFINITY : this.#startedMs;
     const unconfirmed = reports
       .map(({ node }) => node)
-      .filter((node) => renewals.isFirstSeen(node) || renewals.renewedMs(node) <= trustedAfterMs);
+      .filter((node) => !renewals.hasRenewedSince(node, trustedAfterMs));
     return { reports, awaited: [...awaited, ...unconfirmed] };
   }
 }

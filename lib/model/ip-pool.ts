@@ -68,8 +68,10 @@ const DYNAMIC_IPV6_FIELDS = {
 };
 export type DynamicIPv6Spec = field.Values<typeof DYNAMIC_IPV6_FIELDS>;
 
+export const DEFAULT_MAX_LEASES = 16;
+
 const DHCP_FIELDS = {
-  maxLeases: field.withDefault(positiveInteger, 16),
+  maxLeases: field.withDefault(positiveInteger, DEFAULT_MAX_LEASES),
   /** An input of every MAC. If absent, the UID of the namespace kube-system is used. */
   clusterName: field.text,
 };

@@ -8,6 +8,7 @@ import { formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { formatMac, parseMac } from "../../../lib/address/mac.ts";
 import { parseAddresses } from "../../../lib/address/user-input.ts";
 import { DHCP_LEASES_MAX } from "../../../lib/model/dhcp.ts";
+import { DEFAULT_MAX_LEASES } from "../../../lib/model/ip-pool.ts";
 import { LB_CLASS } from "../../../lib/model/meta.ts";
 import { parseService, type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { FoundConfig } from "../input/find.ts";
@@ -24,8 +25,6 @@ import { kubeVipServiceRules } from "./kube-vip.ts";
 import { readKubeVipAnnouncement } from "./kube-vip-speakers.ts";
 
 const DHCP_ANNOTATIONS = /\/(hwaddr|requestedIP|loadbalancerHostname|serviceInterface|rp_filter)$/;
-/** The default of `spec.dhcp.maxLeases`. */
-const DEFAULT_MAX_LEASES = 16;
 /** Room for new Services. */
 const SPARE_LEASES = 8;
 
