@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { runOrThrow } from "../../host/run.ts";
+import { inNamespace, runOrThrow, waitUntil } from "../../host/run.ts";
 import type { Spawned } from "../../network/spawned.ts";
 import { libraryPath } from "../../toolchain/packages.ts";
 
@@ -79,11 +79,15 @@ export class Installation {
     return ["unshare", "--mount", "sh", "-ec", `${script}; exec "$@"`, this.directory, ...argv];
   }
 
-  /** Resolves once the daemon has created its control socket in the directory. */
+  /** Resolves once the daemon listens on its control socket in the directory. */
   async startDaemon(argv: readonly string[], socket: string): Promise<void> {
     const daemon = this.#spawn(argv);
     this.#daemons.push(daemon);
     await daemon.until(`the router's socket ${socket}`, () => existsSync(this.path(socket)), 30_000);
+    // bind() creates the file, but connections are refused until listen().
+    const listListeners = inNamespace(this.#namespace, ["ss", "--unix", "--no-header", "state", "listening"]);
+    const isListening = async () => (await runOrThrow(listListeners)).includes(this.path(socket));
+    await waitUntil(`the router to listen on ${socket}`, isListening, { everyMs: 20 });
   }
 
   /** The kernel's routes with a routing protocol number. */
