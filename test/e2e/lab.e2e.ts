@@ -88,8 +88,11 @@ describe("the lab", () => {
     return found.metadata.name;
   };
 
-  const ping = async (from: string, to: string): Promise<boolean> =>
-    (await lab.exec(from, ["ping", "-c", "1", "-W", "1", to])).code === 0;
+  const ping = async (from: string, to: string): Promise<boolean> => {
+    // If the last ARP request for an earlier ping was lost, the kernel sends no other and drops this packet too.
+    await lab.exec(from, ["ip", "neigh", "flush", "to", to, "nud", "incomplete"]);
+    return (await lab.exec(from, ["ping", "-c", "1", "-W", "1", to])).code === 0;
+  };
 
   const fetchFrom = async (client: string, address: string): Promise<Record<string, string> | undefined> => {
     const response = await lab.exec(client, ["curl", "--silent", "--max-time", "2", `http://${address}/`]);
