@@ -1,5 +1,6 @@
 /** FRR. A command is one of vtysh, or several on a line each. */
-import { runOrThrow } from "../../host/run.ts";
+import { isIP } from "node:net";
+import { runOrThrow, waitUntil } from "../../host/run.ts";
 import type { Installation, RouterDriver } from "./installation.ts";
 
 /** FRR insists on the group frrvty, and writes below /run and /var/tmp. */
@@ -12,6 +13,16 @@ function program(installation: Installation, path: string, ...args: readonly str
 
 function vtysh(installation: Installation, ...args: readonly string[]): string[] {
   return program(installation, "usr/bin/vtysh", "--config_dir", installation.directory, ...args);
+}
+
+/**
+ * FRR 8.4 starts its neighbours a second after it is configured, and can end a session that opens at that moment. A
+ * neighbour that is named by its interface stays idle until the node sends a router advertisement.
+ */
+async function hasStartedNeighbours(installation: Installation): Promise<boolean> {
+  const output = await runOrThrow(vtysh(installation, "-c", "show bgp neighbors json"));
+  const neighbours = JSON.parse(output) as Record<string, { readonly bgpState: string }>;
+  return Object.entries(neighbours).every(([name, { bgpState }]) => isIP(name) === 0 || bgpState !== "Idle");
 }
 
 export const frr: RouterDriver = {
@@ -41,6 +52,7 @@ router bgp ${asn}
     }
     await runOrThrow(vtysh(installation, "-f", installation.write("frr.conf", config)));
     await runOrThrow(vtysh(installation, "-c", "configure\nrouter bgp\nbgp log-neighbor-changes"));
+    await waitUntil("FRR to start its neighbours", () => hasStartedNeighbours(installation), { everyMs: 300 });
   },
 
   client: (installation, text) => vtysh(installation, "-c", text),
