@@ -249,11 +249,12 @@ export class Berth {
    * holder's node.
    */
   async holder(address: string, accept: (node: string) => boolean = () => true, timeoutMs = 30_000): Promise<string> {
-    const probe = async (): Promise<string | undefined> => {
+    const probe = async (): Promise<string> => {
       const { status } = await this.vip(address);
       const announced = status?.conditions?.some(({ type, status: now }) => type === "Announced" && now === "True");
       const node = status?.holder?.node ?? "";
-      return node !== "" && announced === true && accept(node) ? node : undefined;
+      if (node !== "" && announced === true && accept(node)) return node;
+      throw new Error(`its status is ${JSON.stringify(status)}`);
     };
     return this.lab.waitFor(`a holder of ${address}`, probe, { timeoutMs });
   }
