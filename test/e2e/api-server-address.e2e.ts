@@ -19,23 +19,11 @@ beforeAll(async () => {
 
 // Every later test needs this Service, so the clean-up does not rely on the page's commands.
 onCleanUp(async () => {
-  await startControlPlane();
+  await lab.startControlPlane();
   const patch = { metadata: { annotations: { "berth.dev/ips": null } }, spec: { type: "ClusterIP" } };
   await berth.kubectl("-n", "default", "patch", "service", "kubernetes", "-p", JSON.stringify(patch));
   await berth.untilReleased(ADDRESS);
 });
-
-/** Also stops the lab's controller manager, which would keep running with stale caches and mark all nodes not Ready. */
-async function stopControlPlane(signal: NodeJS.Signals): Promise<void> {
-  await lab.stopProgram("kube-controller-manager");
-  await lab.stopApiServer(signal);
-}
-
-/** Does nothing if both programs are running. */
-async function startControlPlane(): Promise<void> {
-  await lab.startApiServer();
-  lab.startProgram("kube-controller-manager");
-}
 
 /** Returns the Service without the fields that change with every write. */
 async function readService(): Promise<unknown> {
@@ -106,11 +94,11 @@ test.each([
   "the address $meanwhile after $signal of the only API server, and works after its restart",
   async ({ signal, replies }) => {
     const before = await readService();
-    await stopControlPlane(signal);
+    await lab.stopControlPlane(signal);
     try {
       expect(await berth.replyingMacs(ADDRESS)).toHaveLength(replies);
     } finally {
-      await startControlPlane();
+      await lab.startControlPlane();
     }
     // kube-proxy backs off for up to a minute before it watches the endpoints again.
     await expectServed(90_000);

@@ -162,22 +162,22 @@ test("routers that flood, send garbage, stay silent or reset disturb neither lay
   }
 });
 
-// This comes last, because the control plane needs up to a minute to recover.
+// This comes last, because the kubelets and kube-proxy need up to a minute to reconnect.
 test("without the API server, the routes stay, and a restarted router gets them again", async () => {
   await berth.apply(service("obsolete", routed));
   const obsolete = await tenant.address("obsolete");
   await network.untilNextHops([obsolete], ALL_NODES);
   const drops = network.router("frr").sessionDrops;
   const changes = await network.routeChanges(addresses, async () => {
-    await lab.stopApiServer();
+    await lab.stopControlPlane();
     try {
       await sleep(2 * LEASE_EXPIRY_MS);
       await network.restartRouter("bird");
       await network.untilNextHops(addresses, ALL_NODES);
     } finally {
-      await lab.startApiServer();
+      await lab.startControlPlane();
     }
-    // The speakers follow changes again. A new Service would also wait for kube-controller-manager to recover.
+    // The speakers follow changes again.
     await berth.kubectl("-n", ns, "delete", "service/obsolete");
     await network.untilNextHops([obsolete], [], 90_000);
   });

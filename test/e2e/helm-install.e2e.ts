@@ -68,12 +68,13 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
     await using folder = await mkdtempDisposable(join(tmpdir(), "berth-admission-"));
     const config = join(folder.path, "admission.json");
     await writeFile(config, JSON.stringify(BASELINE_BY_DEFAULT));
-    await lab.stopApiServer();
-    await lab.startApiServer([`--admission-control-config-file=${config}`]);
+    await lab.stopControlPlane();
+    await lab.startControlPlane([`--admission-control-config-file=${config}`]);
     try {
       await install();
     } finally {
-      await lab.restartApiServer();
+      await lab.stopControlPlane();
+      await lab.startControlPlane();
     }
   }
 

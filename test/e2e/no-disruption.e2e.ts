@@ -1,4 +1,5 @@
 /** Restarts, updates and outages that must not move an address or disrupt its traffic. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "@jest/globals";
 import { berthNamespace } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
@@ -77,11 +78,9 @@ describe("no address moves", () => {
 
   test("when the control plane is down for longer than the Lease duration", async () => {
     await underTraffic("after-outage", async () => {
-      // A real controller manager exits and restarts when it cannot renew its Lease. One that kept running with stale
-      // caches would consider every node and all endpoints lost.
-      await lab.stopProgram("kube-controller-manager");
-      await lab.restartApiServer({ downMs: 20_000 });
-      lab.startProgram("kube-controller-manager");
+      await lab.stopControlPlane();
+      await sleep(20_000);
+      await lab.startControlPlane();
     });
   }, 240_000);
 });

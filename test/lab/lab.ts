@@ -57,6 +57,12 @@ import { importImage, killNodePrograms, restartNodePrograms, startState } from "
 import { type LabState, ownershipOf, readState, withLock } from "./state.ts";
 import type { LogProgress } from "./toolchain/toolchain.ts";
 
+/**
+ * In a real cluster, these exit when they cannot renew their Leases. The lab runs them without leader election, so after
+ * an outage they would act on stale caches for minutes: Nodes become NotReady, and new Services get no endpoints.
+ */
+const LEADER_ELECTED_PROGRAMS = ["kube-controller-manager", "kube-scheduler"];
+
 interface ConnectOptions {
   /**
    * "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow.
@@ -284,18 +290,21 @@ export class Lab {
   }
 
   /** Default SIGKILL: connections are reset, as when the machine of the API server crashes. */
-  stopApiServer(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
-    return this.stopProgram("kube-apiserver", signal);
+  async stopControlPlane(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+    await Promise.all([...LEADER_ELECTED_PROGRAMS, "kube-apiserver"].map((name) => this.stopProgram(name, signal)));
   }
-  async startApiServer(extraFlags: readonly string[] = []): Promise<void> {
-    restartProgram("kube-apiserver", this.#state.cgroups.recordRoot, extraFlags);
+  /** Starts those of its programs that are not running. */
+  async startControlPlane(apiServerFlags: readonly string[] = []): Promise<void> {
+    restartProgram("kube-apiserver", this.#state.cgroups.recordRoot, apiServerFlags);
     const ready = async (): Promise<true | undefined> => ((await apiGet("/readyz")) === "ok" ? true : undefined);
     await waitFor("the API server to be ready again", ready, { timeoutMs: 60_000 });
+    for (const name of LEADER_ELECTED_PROGRAMS) this.startProgram(name);
   }
-  async restartApiServer(options: { readonly downMs?: number; readonly signal?: NodeJS.Signals } = {}): Promise<void> {
-    await this.stopApiServer(options.signal);
-    await sleep(options.downMs ?? 0);
-    await this.startApiServer();
+  /** For an outage of a few seconds, which the rest of a real control plane survives. */
+  async restartApiServer({ downMs }: { readonly downMs: number }): Promise<void> {
+    await this.stopProgram("kube-apiserver", "SIGKILL");
+    await sleep(downMs);
+    await this.startControlPlane();
   }
 
   /**

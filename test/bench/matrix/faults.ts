@@ -98,10 +98,10 @@ export async function killNode(fixture: MatrixFixture): Promise<InjectedFault> {
 
 export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<InjectedFault> {
   const { lab } = fixture.berth;
-  await lab.stopApiServer();
+  await lab.stopControlPlane();
   await lab.pullCable(VICTIM);
   await sleep(60_000);
-  await lab.startApiServer();
+  await lab.startControlPlane();
   // The new holders learn at their next Lease renewal that they can write.
   const recorded = async () => !(await fixture.holders()).includes(VICTIM);
   await lab.waitUntil("the holder records of the addresses taken over in the meantime", recorded, {
