@@ -4,6 +4,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { apiGet, readyNodes } from "./cluster/api-probe.ts";
 import { controlPlanePrograms } from "./cluster/control-plane.ts";
 import { createCredentials } from "./cluster/credentials.ts";
+import { isCriReady } from "./cluster/cri-probe.ts";
 import {
   containerdConfig,
   kubeletArguments,
@@ -25,7 +26,7 @@ import {
   startProgram,
   stopProgram,
 } from "./host/programs.ts";
-import { inNamespace, run, runOrThrow, shellQuote, waitFor, writeScript } from "./host/run.ts";
+import { inNamespace, run, runOrThrow, shellQuote, waitFor, waitUntil, writeScript } from "./host/run.ts";
 import { startWatchdog } from "./host/watchdog.ts";
 import { createNetwork } from "./network/network.ts";
 import { controllersBackupPath, dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
@@ -96,13 +97,9 @@ async function startContainerd(state: LabState, node: LabNode, cniPluginsDir: st
   await importImage(node, state.toolchain.images);
 }
 
-/** The kubelet exits if it cannot reach containerd at start-up. */
-async function waitForContainerd({ name }: { readonly name: string }): Promise<void> {
-  const { socket } = nodePaths(name);
-  await waitFor(`containerd-${name} to respond`, async () => {
-    const version = await run(["ctr", "--address", socket, "--timeout", "1s", "version"]);
-    return version.code === 0 ? true : undefined;
-  });
+/** The kubelet exits if containerd is not ready at start-up, and the lab has no systemd to restart it. */
+function waitForContainerd({ name }: { readonly name: string }): Promise<void> {
+  return waitUntil(`containerd-${name} to be ready`, () => isCriReady(nodePaths(name).socket));
 }
 
 /** The daemons that turn a network namespace into a node, in start order. It has either kube-proxy or Cilium. */
