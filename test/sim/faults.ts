@@ -37,6 +37,11 @@ export const FAULTS = [
 const CHECK_DELAY_MS = 1;
 /** The maximum age of a restored etcd backup. */
 const ROLL_BACK_MS = 30_000;
+/**
+ * Backups are of a cluster that has started. One from before the run has no VirtualIPs, and the simulation has no
+ * controller to create them again. For one without the speakers' Leases, see "Three faults at once" in docs/limits.md.
+ */
+const FIRST_BACKUP_MS = 1_000;
 
 export type Fault = (typeof FAULTS)[number];
 
@@ -143,7 +148,7 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
     // Go back past the last renewal of every speaker. A smaller restore shows in no resourceVersion, and is only
     // noticed when a node probes (see the API server scenarios).
     const renewed = [...api.leases.values()].map((lease) => Number(lease.meta.resourceVersion));
-    const target = api.store.revisionAt(timeline.now - cluster.random() * ROLL_BACK_MS);
+    const target = api.store.revisionAt(Math.max(FIRST_BACKUP_MS, timeline.now - cluster.random() * ROLL_BACK_MS));
     const revision = Math.min(target, ...renewed.map((version) => version - 1));
     const breaks = cluster.random() < 0.5;
     if (breaks) cluster.setApiUp(false);
