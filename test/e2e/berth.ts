@@ -343,10 +343,14 @@ export class Berth {
     const first = this.lab.connect(client, where, { mode, everyMs: 50 });
     await first.untilOk(3);
     await first.finish();
-    const address = where.replace(/:\d+$/, "").replace(/[[\]]/g, "");
-    const deleteEntries = ["conntrack", "-D", "-f", address.includes(":") ? "ipv6" : "ipv4", "-d", address];
-    const unanswered = ["-p", "tcp", "--state", "SYN_SENT"];
-    await Promise.all(this.lab.nodes.map(({ name }) => this.lab.exec(name, [...deleteEntries, ...unanswered])));
+    await this.deleteConntrackEntries(where.replace(/:\d+$/, "").replace(/[[\]]/g, ""), "SYN_SENT");
+  }
+
+  /** Deletes every node's entries for TCP connections to an address, or only those in one state. */
+  async deleteConntrackEntries(address: string, state?: string): Promise<void> {
+    const command = ["conntrack", "-D", "-f", address.includes(":") ? "ipv6" : "ipv4", "-d", address, "-p", "tcp"];
+    if (state !== undefined) command.push("--state", state);
+    await Promise.all(this.lab.nodes.map(({ name }) => this.lab.exec(name, command)));
   }
 
   /** Waits until each address is announced and reachable from the client c1. */
