@@ -38,8 +38,9 @@ const CHECK_DELAY_MS = 1;
 /** The maximum age of a restored etcd backup. */
 const ROLL_BACK_MS = 30_000;
 /**
- * Backups are of a cluster that has started. One from before the run has no VirtualIPs, and the simulation has no
- * controller to create them again. For one without the speakers' Leases, see "Three faults at once" in docs/limits.md.
+ * The earliest time drawn for a backup. One from before the run has no VirtualIPs, and the simulation has no controller
+ * to create them again. Repeated restores can still go back before a speaker's first Lease, because each undoes its
+ * last renewal. For what that can cause, see "Three faults at once" in docs/limits.md.
  */
 const FIRST_BACKUP_MS = 1_000;
 

@@ -39,6 +39,7 @@ export type RunOptions = ClusterOptions & {
 export function randomRun(options: RunOptions): RunReport {
   const cluster = new Cluster({ drift: 0.02, ...options });
   let events = cluster.run(SETTLE_MS);
+  const addresses = cluster.api.vips.size;
   for (const node of cluster.names.slice(cluster.names.length - (options.retiredNodes ?? 0))) cluster.retire(node);
   const planned = planFaults(cluster, CHAOS_MS, options.faults);
   // Run until shortly after the last fault ends. Runs with an even seed are healed while faults are still active.
@@ -47,6 +48,8 @@ export function randomRun(options: RunOptions): RunReport {
   cluster.heal();
   events += converge(cluster);
   const violations = [...allViolations(cluster)];
+  // The invariants check only the VirtualIPs that exist, so a run that has lost them would always pass.
+  if (cluster.api.vips.size < addresses) violations.push(`${cluster.api.vips.size} of ${addresses} VirtualIPs are left`);
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
