@@ -161,8 +161,13 @@ export class MatrixFixture {
     }
   }
 
+  /**
+   * Starts the clients. A connection that an earlier fault interrupted can leave a conntrack entry for a pod that has
+   * since been replaced. A new connection from the same port would go there and count as lost, so the entries go first.
+   */
   async connect(): Promise<void> {
     const { lab } = this.berth;
+    await Promise.all(this.addresses.map((address) => this.berth.deleteConntrackEntries(address)));
     const entries = SERVICES.map((name) => {
       const address = this.addressOf(name);
       const client = name.startsWith("v4") ? "c1" : "c2";
