@@ -49,7 +49,8 @@ export function randomRun(options: RunOptions): RunReport {
   events += converge(cluster);
   const violations = [...allViolations(cluster)];
   // The invariants check only the VirtualIPs that exist, so a run that has lost them would always pass.
-  if (cluster.api.vips.size < addresses) violations.push(`${cluster.api.vips.size} of ${addresses} VirtualIPs are left`);
+  if (cluster.api.vips.size < addresses)
+    violations.push(`${cluster.api.vips.size} of ${addresses} VirtualIPs are left`);
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
