@@ -1852,6 +1852,8 @@ spec:
             - --optimize-for-size
             - --max-semi-space-size=2
             - --max-old-space-size=192
+            # Node.js can deadlock on exit if V8's baseline compiler, Sparkplug, runs in a background thread.
+            - --no-concurrent-sparkplug
             - /app/controller.js
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
