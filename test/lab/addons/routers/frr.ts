@@ -6,6 +6,15 @@ import type { Installation, RouterDriver } from "./installation.ts";
 /** FRR insists on the group frrvty, and writes below /run and /var/tmp. */
 const MOUNTS = 'mount -n --bind "$0/group" /etc/group; mount -n -t tmpfs tmpfs /run; mount -n -t tmpfs tmpfs /var/tmp';
 const KERNEL_PROTOCOL = 186;
+/**
+ * In start order, with their own flags. By default, zebra changes an IPv6 route's next hops by deleting the route and
+ * adding it again, and the router drops the packets that arrive in between.
+ */
+const DAEMONS = [
+  ["zebra", ["--v6-rr-semantics"]],
+  ["bfdd", []],
+  ["bgpd", []],
+] as const;
 
 function program(installation: Installation, path: string, ...args: readonly string[]): string[] {
   return installation.withMounts(MOUNTS, installation.program(path, "--vty_socket", installation.directory, ...args));
@@ -46,9 +55,10 @@ router bgp ${asn}
     installation.write("group", "root:x:0:\nfrrvty:x:0:root\n");
     installation.write("vtysh.conf", "username root nopassword\n");
     const flags = ["-u", "root", "-g", "root", "-P", "0", "-f", "/dev/null", "--log", "stdout"];
-    for (const name of ["zebra", "bfdd", "bgpd"]) {
+    for (const [name, daemonFlags] of DAEMONS) {
       const files = ["-i", installation.path(`${name}.pid`), "-z", installation.path("zserv.api")];
-      await installation.startDaemon(program(installation, `usr/lib/frr/${name}`, ...flags, ...files), `${name}.vty`);
+      const argv = program(installation, `usr/lib/frr/${name}`, ...flags, ...daemonFlags, ...files);
+      await installation.startDaemon(argv, `${name}.vty`);
     }
     await runOrThrow(vtysh(installation, "-f", installation.write("frr.conf", config)));
     await runOrThrow(vtysh(installation, "-c", "configure\nrouter bgp\nbgp log-neighbor-changes"));
