@@ -2,7 +2,8 @@
  * What clients and routers notice of planned changes. A sample is the number of new connections lost in one run.
  *
  * A client behind both routers opens 50 connections per second to each address, and keeps four open. Rehashing breaks
- * open connections and resets a few new ones, which do not count as lost.
+ * open connections and resets a few new ones, which do not count as lost. Rarely, one fails with "no route to host" and
+ * does count: the handshake's last ACK is rehashed to a node that does not translate it, and loops until its TTL expires.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { DRAINED_ANNOTATION } from "../../../lib/model/node.ts";
@@ -50,7 +51,10 @@ async function observe(fixture: BgpFixture, addresses: readonly string[], change
     counts[`${kind}RouteChanges`] = changes.length;
     counts[`${kind}MissingMs`] = longestMissingMs(changes, nextHopsOf);
   }
-  return { lost: sum(summaries.flatMap((summary) => Object.values(failuresOf(summary).lost))), counts };
+  const errors = summaries.map((summary) => failuresOf(summary).lost);
+  const lost = sum(errors.flatMap((byError) => Object.values(byError)));
+  if (lost > 0) console.error(`bench: lost connections to ${addresses.join(" and ")}: ${JSON.stringify(errors)}`);
+  return { lost, counts };
 }
 
 /**

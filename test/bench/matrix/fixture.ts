@@ -162,8 +162,9 @@ export class MatrixFixture {
   }
 
   /**
-   * Starts the clients. A connection that an earlier fault interrupted can leave a conntrack entry for a pod that has
-   * since been replaced. A new connection from the same port would go there and count as lost, so the entries go first.
+   * Starts the clients, without earlier rows' conntrack entries. If an address moves and its pod is deleted, as in
+   * `drain`, the interrupted connections stay in LAST_ACK on the old holder for 30 s. A new connection from one of their
+   * ports would go to the deleted pod and count as lost.
    */
   async connect(): Promise<void> {
     const { lab } = this.berth;
