@@ -21,6 +21,7 @@ import { measureResponder } from "./responder/measure.ts";
 import { responderNames } from "./responder/plan.ts";
 import { apiScaleNames, measureApiScale } from "./scale/api.ts";
 import { bgpScaleNames, measureBgpScale } from "./scale/bgp.ts";
+import { measureMemoryScale, memoryScaleNames } from "./scale/memory.ts";
 import { measureSpeakerScale, speakerScaleNames } from "./scale/speaker.ts";
 import { soakFigure } from "./soak/soak.ts";
 import { deleteFigure } from "./unannounced-services.ts";
@@ -44,6 +45,7 @@ const allNames: readonly string[] = [
   ...responderNames,
   ...burstNames,
   ...apiScaleNames,
+  ...memoryScaleNames,
   ...figures.map(({ name }) => name),
   ...deadNodeNames,
   ...connectionsNames,
@@ -69,6 +71,7 @@ async function main(only: string): Promise<void> {
   if (responder.length > 0) await measureResponder(new Set(responder));
   if (bursts.length > 0) await measureBurst(new Set(bursts));
   await measureApiScale(chosen);
+  await measureMemoryScale(chosen);
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureDeadNodeRows(chosen);

@@ -192,7 +192,7 @@ export const entryPoints: readonly string[] = [
   "test/bench/versus/bare-node.{ts,cjs}",
   "test/bench/scale/bgp-process.ts",
   "test/bench/burst/{inside,load,ideal}.ts",
-  "test/bench/scale/api-{inside,speakers}.ts",
+  "test/bench/scale/{api-inside,api-speakers,memory-inside}.ts",
   "test/speaker/network/{agent,test-host,flooder,ping-once,open-sockets-once,uplink-agent,kernel-agent,bgp-agent}.ts",
   "test/speaker/nftables/http-agent.ts",
   "**/fixtures/**",

@@ -15,7 +15,21 @@ export const SERVICES = 50;
 export const ROUTER = { name: "router", address: "10.128.255.254" };
 export const ROUTED_RANGE = `10.200.0.1-10.200.0.${SERVICES / 2}`;
 
-const ENDPOINTS_PER_SERVICE = 5;
+export interface Workload {
+  readonly layer2Services: number;
+  readonly bgpServices: number;
+  /** EndpointSlices that belong to no LoadBalancer Service. */
+  readonly otherSlices: number;
+  readonly endpointsPerSlice: number;
+}
+
+const DEFAULT_WORKLOAD: Workload = {
+  layer2Services: SERVICES / 2,
+  bgpServices: SERVICES / 2,
+  otherSlices: 0,
+  endpointsPerSlice: 5,
+};
+const PORTS = [{ name: "http", port: 80 }];
 /** A kubelet reports at most 50. */
 const IMAGES_PER_NODE = 40;
 /** The kubelet's default nodeStatusReportFrequency. */
@@ -25,22 +39,31 @@ const LAYER2_LABELS = { "node-role.kubernetes.io/edge": "" };
 
 export const nodeName = (index: number): string => `worker-${String(index).padStart(4, "0")}`;
 export const nodeAddress = (index: number): string => `10.128.${128 + (index >> 7)}.${(index & 127) + 1}`;
+const serviceName = (index: number): string => `web-${index}`;
 const hash = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /**
  * Creates the Nodes, pools and Services. Each node also gets a released speaker Lease, as in a cluster in which Berth
  * has run before.
  */
-export async function createCluster(api: KubeApi, { nodes, layer2Nodes }: ClusterSize): Promise<void> {
+export async function createCluster(
+  api: KubeApi,
+  { nodes, layer2Nodes }: ClusterSize,
+  { layer2Services, bgpServices, otherSlices, endpointsPerSlice } = DEFAULT_WORKLOAD,
+): Promise<void> {
   const pools = apiPath(API_VERSION, "ippools");
   const l2 = { nodeSelector: { matchLabels: LAYER2_LABELS } };
-  await api.patch(`${pools}/bench`, "merge", { spec: { addresses: ["10.128.0.0/24"], l2 } });
+  await api.patch(`${pools}/bench`, "merge", { spec: { addresses: ["10.128.0.0/21"], l2 } });
   const create = (path: string, kind: string, name: string, spec: Json) =>
     api.create(path, { apiVersion: API_VERSION, kind, metadata: { name }, spec });
-  await create(pools, "IPPool", "routed", { addresses: [ROUTED_RANGE], bgp: {} });
-  await create(apiPath(API_VERSION, "bgppeers"), "BGPPeer", ROUTER.name, { asn: 64500, addresses: [ROUTER.address] });
+  if (bgpServices > 0) {
+    await create(pools, "IPPool", "routed", { addresses: [ROUTED_RANGE], bgp: {} });
+    await create(apiPath(API_VERSION, "bgppeers"), "BGPPeer", ROUTER.name, { asn: 64500, addresses: [ROUTER.address] });
+  }
   await forEachIndex(nodes, (index) => createNode(api, index, index < layer2Nodes));
-  await forEachIndex(SERVICES, (index) => createService(api, index, nodes));
+  const services = layer2Services + bgpServices;
+  await forEachIndex(services, (index) => createService(api, index, index < layer2Services ? "bench" : "routed"));
+  await forEachIndex(services + otherSlices, (index) => createSlice(api, index, endpointsPerSlice, nodes));
 }
 
 /** Updates the Nodes' status in turn at the kubelets' rate, until the process exits. */
@@ -126,21 +149,22 @@ function reportStatus(api: KubeApi, index: number): Promise<Json> {
   return api.patch(path, "merge", { status }, { query: { fieldManager: "kubelet" } });
 }
 
-async function createService(api: KubeApi, index: number, nodes: number): Promise<void> {
-  const [name, namespace] = [`web-${index}`, "default"];
-  const annotations = { "berth.dev/pool": index % 2 === 0 ? "bench" : "routed" };
-  const ports = [{ name: "http", port: 80 }];
-  await api.create(apiPath("v1", "services", { namespace }), {
-    metadata: { name, annotations },
-    spec: { type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports },
+async function createService(api: KubeApi, index: number, pool: string): Promise<void> {
+  await api.create(apiPath("v1", "services", { namespace: "default" }), {
+    metadata: { name: serviceName(index), annotations: { "berth.dev/pool": pool } },
+    spec: { type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports: PORTS },
   });
-  const endpoints = Array.from({ length: ENDPOINTS_PER_SERVICE }, (_, pod) => ({
-    addresses: [`10.32.${index}.${pod + 2}`],
+}
+
+async function createSlice(api: KubeApi, index: number, pods: number, nodes: number): Promise<void> {
+  const [name, namespace] = [serviceName(index), "default"];
+  const endpoints = Array.from({ length: pods }, (_, pod) => ({
+    addresses: [`10.${32 + (index >> 8)}.${index & 255}.${pod + 2}`],
     conditions: { ready: true, serving: true, terminating: false },
-    nodeName: nodeName((index * ENDPOINTS_PER_SERVICE + pod) % nodes),
+    nodeName: nodeName((index * pods + pod) % nodes),
     targetRef: { kind: "Pod", namespace, name: `${name}-7d9f8c6b5d-${pod}`, uid: hash(name + pod).slice(0, 36) },
   }));
   const metadata = { name, labels: { [SERVICE_NAME_LABEL]: name } };
   const slices = apiPath("discovery.k8s.io/v1", "endpointslices", { namespace });
-  await api.create(slices, { metadata, addressType: "IPv4", ports, endpoints });
+  await api.create(slices, { metadata, addressType: "IPv4", ports: PORTS, endpoints });
 }
