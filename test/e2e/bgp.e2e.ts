@@ -37,11 +37,11 @@ test("every node has a session with each router, and kubectl shows it", async ()
 test("all nodes are next hops in both families, and each carries traffic", async () => {
   await network.untilNextHops(addresses, ALL_NODES);
   for (const address of addresses) {
-    await berth.waitUntilReachable("remote", target(address));
+    await network.untilAllNodesForward(address);
     const client = lab.connect("remote", target(address));
     await client.untilOk(100);
-    const { failed, seenClients } = await client.finish();
-    expect(failed).toBe(0);
+    const { errors, seenClients } = await client.finish();
+    expect(errors).toEqual({});
     // kube-proxy masquerades, so the only pod sees one source address for each node.
     expect(Object.keys(seenClients)).toHaveLength(ALL_NODES.length);
   }
