@@ -29,6 +29,8 @@ export const MARK_PODS = process.env["BERTH_LAB_MARK_PODS"] === "true";
 /** How long the standby controller and the speakers take to follow the active controller's setting. */
 const MARK_PODS_SPREAD_MS = 4_000;
 
+type Mode = "http" | "tcp" | "udp";
+
 export function optionalManifestPath(name: string): string {
   return `${root}/deploy/optional/${name}.yaml`;
 }
@@ -338,11 +340,11 @@ export class Berth {
    * Waits for the first successful request. kube-proxy takes a second to learn of an address, which should not count
    * against Berth. An earlier SYN leaves an untranslated conntrack entry on the node for two minutes. A later client
    * with the same source port would hit that entry, and the test would count a lost connection.
+   * With ECMP, a success shows only that one node is ready, so pass the number of `paths` (see `untilPaths`).
    */
-  async waitUntilReachable(client: string, where: string, mode: "http" | "tcp" | "udp" = "http"): Promise<void> {
+  async waitUntilReachable(client: string, where: string, { mode = "http" as Mode, paths = 1 } = {}): Promise<void> {
     const first = this.lab.connect(client, where, { mode, everyMs: 50 });
-    await first.untilOk(3);
-    await first.finish();
+    await Promise.all([first.untilOk(3), first.untilPaths(paths)]).finally(() => first.process.stop());
     await this.deleteConntrackEntries(where.replace(/:\d+$/, "").replace(/[[\]]/g, ""), "SYN_SENT");
   }
 

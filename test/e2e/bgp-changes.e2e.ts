@@ -46,7 +46,7 @@ beforeEach(() => untilServed(addresses, ALL_NODES), 120_000);
 
 async function untilServed(served: readonly string[], nodes: readonly string[]): Promise<void> {
   await network.untilNextHops(served, nodes);
-  for (const address of served) await network.untilAllNodesForward(address, nodes);
+  for (const address of served) await berth.waitUntilReachable("remote", target(address), { paths: nodes.length });
 }
 
 /** Checks that a change resets no session and leaves the routes of the Service "web" untouched. */

@@ -52,7 +52,7 @@ test("with Local, only nodes with a ready pod announce, and pods see the client'
   const local = await tenant.addresses("local", 2);
   await network.untilNextHops(local, ["n2", "n3"]);
   for (const address of local) {
-    await network.untilAllNodesForward(address, ["n2", "n3"]);
+    await berth.waitUntilReachable("remote", target(address), { paths: 2 });
     const client = lab.connect("remote", target(address));
     await client.untilOk(60);
     const { failed, nodes, seenClients } = await client.finish();

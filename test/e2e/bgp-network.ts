@@ -136,21 +136,6 @@ class BgpNetwork {
     }
   }
 
-  /**
-   * Waits until each of the nodes has forwarded a connection. With ECMP, a successful connection proves only that one
-   * node's kube-proxy has the Service's rules. A `Cluster` Service must have one pod, which sees a different source
-   * address for each node. With `Local`, the pod's node differs instead.
-   */
-  async untilAllNodesForward(address: string, nodes: readonly string[] = ALL_NODES): Promise<void> {
-    const client = this.#lab.connect("remote", target(address), { everyMs: 50 });
-    const paths = () =>
-      new Set(client.results.filter(({ ok }) => ok).map(({ seenClient, node }) => `${seenClient} ${node}`));
-    await client.process
-      .until(`all nodes to forward ${address}`, () => paths().size >= nodes.length, 30_000)
-      .finally(() => client.process.stop());
-    await this.#berth.deleteConntrackEntries(address, "SYN_SENT");
-  }
-
   /** Runs a change, and returns what `ip monitor` printed meanwhile about the addresses' routes on each router. */
   async routeChanges(
     addresses: readonly string[],

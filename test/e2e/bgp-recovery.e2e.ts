@@ -32,7 +32,8 @@ beforeAll(async () => {
 beforeEach(async () => {
   await untilSessions("3/3");
   await network.untilNextHops(addresses, ALL_NODES);
-  for (const address of addresses) await network.untilAllNodesForward(address);
+  for (const address of addresses)
+    await berth.waitUntilReachable("remote", target(address), { paths: ALL_NODES.length });
 }, 120_000);
 
 async function untilSessions(sessions: string): Promise<void> {

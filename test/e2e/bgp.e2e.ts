@@ -37,7 +37,7 @@ test("every node has a session with each router, and kubectl shows it", async ()
 test("all nodes are next hops in both families, and each carries traffic", async () => {
   await network.untilNextHops(addresses, ALL_NODES);
   for (const address of addresses) {
-    await network.untilAllNodesForward(address);
+    await berth.waitUntilReachable("remote", target(address), { paths: ALL_NODES.length });
     const client = lab.connect("remote", target(address));
     await client.untilOk(100);
     const { errors, seenClients } = await client.finish();

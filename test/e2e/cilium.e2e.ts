@@ -46,7 +46,7 @@ test.each(["Cluster", "Local"] as const)("with policy %s, both families carry HT
     expect(await berth.replyingMacs(address)).toEqual([lab.node(holder).mac]);
     for (const mode of ["http", "tcp", "udp"] as const) {
       const where = target(address, mode === "http" ? 80 : 9000);
-      await berth.waitUntilReachable("c1", where, mode);
+      await berth.waitUntilReachable("c1", where, { mode });
       const client = lab.connect("c1", where, { mode });
       await client.untilOk(20);
       const summary = await client.finish();

@@ -21,7 +21,7 @@ onCleanUp(() => lab.kubectl(["delete", "service,deployment", ...SERVICES, "--ign
 
 /** Connects a few times, and returns which pods replied and which client address they saw. */
 async function repliesAt(where: string, mode: "http" | "tcp" | "udp" = "http") {
-  await berth.waitUntilReachable("c1", where, mode);
+  await berth.waitUntilReachable("c1", where, { mode });
   const client = lab.connect("c1", where, { mode });
   await client.untilOk(5);
   return client.finish();

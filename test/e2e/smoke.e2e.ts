@@ -40,7 +40,7 @@ describe("smoke test", () => {
         ["tcp", 9000],
         ["udp", 9000],
       ] as const) {
-        await berth.waitUntilReachable("c1", target(address, port), mode);
+        await berth.waitUntilReachable("c1", target(address, port), { mode });
         const client = lab.connect("c1", target(address, port), { mode });
         await client.untilOk(20);
         expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });

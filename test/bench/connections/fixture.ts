@@ -50,7 +50,7 @@ export class ConnectionsFixture {
     for (const name of Object.keys(SERVICES)) this.#addresses.set(name, await berth.addresses(name, 2, ns));
     for (const address of this.addressesOf("cluster", "local", "ingress")) {
       await berth.holder(address);
-      await berth.waitUntilReachable("c1", target(address, 9000), "tcp");
+      await berth.waitUntilReachable("c1", target(address, 9000), { mode: "tcp" });
     }
   }
 

@@ -144,6 +144,16 @@ export class ConnectClient {
     await this.process.until(`${count} successful connections`, ok, timeoutMs);
   }
 
+  /**
+   * Waits until connections have succeeded over `count` paths, which differ in the pod or in the source address that it
+   * sees. A `Cluster` Service has a path from each node to each pod, and a `Local` Service one for each pod.
+   */
+  async untilPaths(count: number, timeoutMs = 30_000): Promise<void> {
+    const paths = () =>
+      new Set(this.results.filter(({ ok }) => ok).map(({ seenClient, pod }) => `${seenClient} ${pod}`));
+    await this.process.until(`connections over ${count} paths`, () => paths().size >= count, timeoutMs);
+  }
+
   /** Stops the client and returns its summary. */
   async finish(): Promise<ConnectSummary> {
     await this.process.stop();
