@@ -14,6 +14,8 @@ import { runPodsOnOtherNodes } from "./pods.ts";
 /** Not "hello", which may have addresses from the layer 2 demo in the same lab. */
 const SERVICE = "hello-bgp";
 const FAILING_NODE = "n2";
+/** The replicas in examples/first-service.yaml. */
+const PODS = 2;
 
 /** FRR outlives the demo. Its processes and files are the lab's, so that `make lab-down` removes them. */
 async function startRouter(lab: Lab): Promise<void> {
@@ -83,7 +85,7 @@ export async function demoBgp(berth: Berth): Promise<void> {
   heading("The router spreads each address across all nodes (ECMP), and a client behind it connects");
   for (const address of addresses) {
     await showRoute(lab, address, 3);
-    await berth.waitUntilReachable("remote", target(address));
+    await berth.waitUntilReachable("remote", target(address), { paths: lab.nodes.length * PODS });
     await curl(lab, "remote", address);
   }
   await failNode(berth, addresses[0] ?? "");

@@ -67,7 +67,7 @@ async function expectAnnounced(address: string): Promise<void> {
     },
     { timeoutMs: 60_000 },
   );
-  await berth.waitUntilReachable("remote", target(address));
+  await berth.waitUntilReachable("remote", target(address), { paths: ALL_NODES.length });
 }
 
 test("the router gets the same routes from Berth, and each node's session ends only once", async () => {

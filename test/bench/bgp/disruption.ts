@@ -64,7 +64,8 @@ async function observe(fixture: BgpFixture, addresses: readonly string[], change
 export async function measureDisruption(fixture: BgpFixture, peers: PeerSpec, change: Change): Promise<Measurement> {
   const addresses = await fixture.web();
   await fixture.setPeers(peers);
-  for (const address of addresses) await fixture.berth.waitUntilReachable("remote", target(address));
+  for (const address of addresses)
+    await fixture.berth.waitUntilReachable("remote", target(address), { paths: fixture.lab.nodes.length });
   const samples: number[] = [];
   const also: Record<string, number> = {};
   for (let run = 0; run < runs(1); run += 1) {
