@@ -1,6 +1,14 @@
 /**
  * The CPU, memory and Lease writes of new processes, while one Service is announced and nothing changes. Set
  * BERTH_LAB_MARK_PODS=true to measure Berth with markPodsNotReady.
+ *
+ * The speaker's main thread alone uses about as much CPU as MetalLB's whole speaker, so fewer wake-ups of the frame
+ * worker cannot close the gap. These changes were tried and rejected (../memory.ts lists those that aimed at memory):
+ *
+ * - Aligning the probe ticks of a segment's speakers saves no wake-ups, and probing in lockstep slows failover.
+ * - A poll limit of 110 ms cuts the worker's wake-ups from 31 to 20 a second, which saves under a millicore, but
+ *   failover under stalls takes a third longer.
+ * - Removing the main thread's five-second poll saves nothing measurable, so netlink events in its place cannot either.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Spawned } from "../../lab/network/spawned.ts";
