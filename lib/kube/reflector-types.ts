@@ -36,8 +36,8 @@ export type ReflectorPhase =
       readonly type: "waiting";
       readonly untilMs: number;
       readonly next: "list" | "watch";
-      /** The server asked for this delay (Retry-After), so nothing may shorten it. */
-      readonly isServerRequested: boolean;
+      /** When the server's Retry-After ends, if it sent one. Nothing may end the wait before then. */
+      readonly notBeforeMs: number | undefined;
     };
 
 export interface ReflectorState {

@@ -129,11 +129,11 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput, now:
       if (phase.type === "listing" && !phase.versionOnly) return unchanged(state);
       return onRelist(state, now, state.lastListWasFast ? STALE_RELIST_TIMEOUT_MS : LIST_TIMEOUT_MS);
     case "retry-now": {
-      // A restarted API server answers 429 until its caches are ready. The outage's back-off must not apply to that.
+      // A restarted API server answers 429 until its caches are ready. The outage's back-off must not apply to that,
+      // whether the 429 arrives before or after this input.
       const reset = { ...state, failures: 0 };
-      return phase.type === "waiting" && !phase.isServerRequested
-        ? resumeAfterWait(reset, phase.next, now)
-        : unchanged(reset);
+      if (phase.type !== "waiting") return unchanged(reset);
+      return onTick({ ...reset, phase: { ...phase, untilMs: phase.notBeforeMs ?? now } }, now);
     }
     case "tick":
       return onTick(state, now);
@@ -245,7 +245,7 @@ function onWatchFailed(state: ReflectorState, failure: ReflectorFailure, now: nu
 function onRelist(state: ReflectorState, now: number, timeoutMs: number): ReflectorStep {
   const { phase } = state;
   if (phase.type === "stopped") return unchanged(state);
-  if (phase.type === "waiting" && phase.isServerRequested)
+  if (phase.type === "waiting" && phase.notBeforeMs !== undefined)
     return toStep({ ...state, phase: { ...phase, next: "list" } }, []);
   const effects: ReflectorEffect[] = [
     ...closeWatchEffects(phase),
@@ -325,8 +325,8 @@ function backOff(
 ): ReflectorStep {
   const drawn = drawRandom(state.random);
   const delayMs = Math.max(jitteredBackoffMs(BACKOFF, state.failures, drawn.value), failure?.retryAfterMs ?? 0);
-  const isServerRequested = failure?.retryAfterMs !== undefined;
-  const phase: ReflectorPhase = { type: "waiting", untilMs: now + delayMs, next, isServerRequested };
+  const notBeforeMs = failure?.retryAfterMs === undefined ? undefined : now + failure.retryAfterMs;
+  const phase: ReflectorPhase = { type: "waiting", untilMs: now + delayMs, next, notBeforeMs };
   const waiting = { ...state, phase, failures: state.failures + 1, random: drawn.next };
   return toStep(waiting, [{ type: "restarted", reason, delayMs }]);
 }

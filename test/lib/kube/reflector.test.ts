@@ -486,6 +486,17 @@ describe("the reflector", () => {
     expect(wakeAt).toBe(7_010);
   });
 
+  test("retry-now shortens the back-off after a 429 to its Retry-After", () => {
+    // After a long outage, the watch reaches the restarted server before the Lease renewal does.
+    const state = { ...run(watching).state, failures: 20 };
+    const waiting = stepReflector(state, { type: "watch-ended", watch: 2, failure: throttled }, 10);
+    expect(waiting.wakeAt).toBeGreaterThan(15_000);
+    const shortened = stepReflector(waiting.state, { type: "retry-now" }, 500);
+    expect(shortened).toMatchObject({ effects: [], wakeAt: 7_010 });
+    expect(stepReflector(shortened.state, { type: "tick" }, 7_010).state.phase.type).toBe("watching");
+    expect(stepReflector(waiting.state, { type: "retry-now" }, 8_000).state.phase.type).toBe("watching");
+  });
+
   test("an event resets the failure count, but a list alone does not", () => {
     const failed = run([...watching, [5, { type: "watch-ended", watch: 2, failure: unanswered }]]);
     expect(failed.state.failures).toBe(1);
