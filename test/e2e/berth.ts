@@ -300,6 +300,16 @@ export class Berth {
     return parseSpeakerLease(await this.lab.get<Json>(path));
   }
 
+  /** Waits until every speaker and the active controller have renewed their Lease after `afterMs` (Unix time). */
+  async untilLeasesRenewed(afterMs: number): Promise<void> {
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases`;
+    const haveRenewed = async () => {
+      const { items } = await this.lab.get<{ items: { spec: { renewTime: string } }[] }>(path);
+      return items.every(({ spec }) => Date.parse(spec.renewTime) > afterMs);
+    };
+    await this.lab.waitUntil("every Lease to be renewed", haveRenewed, { timeoutMs: 90_000, everyMs: 200 });
+  }
+
   async untilLayer2GroupIs(...expected: readonly string[]): Promise<void> {
     const check = async () => {
       const leases = await Promise.all(this.lab.nodes.map(({ name }) => this.speakerLease(name)));

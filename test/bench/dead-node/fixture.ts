@@ -1,6 +1,6 @@
 /** Two IPv4 Services, with the traffic policies Cluster and Local, that select the same two pods. */
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
-import { type Berth, berthNamespace, MARK_PODS } from "../../e2e/berth.ts";
+import { type Berth, MARK_PODS } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
@@ -69,16 +69,6 @@ class DeadNodeFixture {
     return this.#row.victim === "bgp" && this.#runs % 2 === 1 ? [standby, third] : [third, standby];
   }
 
-  async #untilSpeakersRecovered(): Promise<void> {
-    const { lab } = this.#berth;
-    const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases`;
-    const haveRenewed = async () => {
-      const { items } = await lab.get<{ items: { spec: { renewTime: string } }[] }>(path);
-      return items.every(({ spec }) => Date.parse(spec.renewTime) > this.#reconnectedAt + RELIST_MS);
-    };
-    await lab.waitUntil("every Lease to be renewed", haveRenewed, WAIT);
-  }
-
   async #move(address: string, node: string): Promise<void> {
     const berth = this.#berth;
     const request = async () => {
@@ -104,7 +94,7 @@ class DeadNodeFixture {
   async run(): Promise<DeadNodeResult> {
     const berth = this.#berth;
     const { lab } = berth;
-    await this.#untilSpeakersRecovered();
+    await this.#berth.untilLeasesRenewed(this.#reconnectedAt + RELIST_MS);
     const [victim, survivor] = await this.#chooseNodes();
     await placePair(berth, [victim, survivor], ns);
     const [cluster, local] = await Promise.all([berth.address("cluster", ns), berth.address("local", ns)]);
