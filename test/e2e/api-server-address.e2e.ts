@@ -102,6 +102,11 @@ test.each([
     }
     // kube-proxy backs off for up to a minute before it watches the endpoints again.
     await expectServed(90_000);
+    // The client may have used its ARP cache, and each speaker reconnects only when its node's kube-proxy does.
+    await berth.untilLeasesRenewed(Date.now());
+    await lab.eventually("the holder to reply to ARP requests", async () => {
+      expect(await berth.replyingMacs(ADDRESS)).toEqual([lab.node(await berth.holder(ADDRESS)).mac]);
+    });
     expect(await readService()).toEqual(before);
   },
   180_000,
