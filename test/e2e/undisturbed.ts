@@ -32,10 +32,20 @@ export async function expectNoDisruption(
   );
   const clients = [...fresh, ...streams];
   for (const client of clients) await client.untilOk(10);
+  const faultMs = Date.now();
   await fault();
   for (const client of clients) await client.untilOk(60);
   const summaries = await Promise.all(clients.map((client) => client.finish()));
-  for (const summary of summaries) expect(summary).toMatchObject({ failed: 0, errors: {} });
+  const failures = clients.flatMap(({ results }, index) => {
+    const address = addresses[index % addresses.length];
+    const kind = index < fresh.length ? "connection" : "stream";
+    const failed = results.filter(({ ok }) => !ok);
+    return failed.map(
+      ({ startMs, error }) => `${kind} to ${address}, ${startMs - faultMs} ms into the fault: ${error}`,
+    );
+  });
+  expect(failures).toEqual([]);
+  for (const { failed } of summaries) expect(failed).toBe(0);
   // Each stream used a single connection throughout, so none was reset.
   for (const { connections } of summaries.slice(fresh.length)) expect(connections).toBe(1);
   await berth.apply(service(name, { namespace: ns, annotations, app: "web" }));
