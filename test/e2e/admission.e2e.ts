@@ -12,11 +12,6 @@ import { manualPool } from "./manifests.ts";
 const ns = "admission";
 const policy = optionalManifestPath("node-bound-writes");
 
-interface LeaseObject {
-  readonly metadata: { readonly resourceVersion: string; readonly annotations?: Readonly<Record<string, string>> };
-  readonly spec: { readonly renewTime?: string };
-}
-
 describe("the optional admission policy", () => {
   const { lab, berth, tenant, onCleanUp } = useTenant(ns);
   let address: string;
@@ -129,12 +124,7 @@ describe("the optional admission policy", () => {
   });
 
   test("the real speakers' node-bound tokens can renew Leases, hand over addresses and release them", async () => {
-    const leases = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));
-    const renewed = async () => {
-      const now = await Promise.all(["n1", "n2", "n3"].map((node) => leaseOf(node)));
-      return now.every((one, at) => one.spec.renewTime !== leases[at]?.spec.renewTime);
-    };
-    await lab.waitUntil("every Lease to be renewed", renewed, { timeoutMs: 30_000 });
+    await berth.untilLeasesRenewed(Date.now(), 30_000);
     const first = (await berth.holderRecord(address)).node;
     await berth.kubectl("label", "node", first, `${EXCLUDE_LABEL}=true`);
     const second = await berth.holder(address, (node) => node !== first);
@@ -143,8 +133,4 @@ describe("the optional admission policy", () => {
     await berth.holder(address, (node) => node !== second && node !== first);
     await berth.ready();
   });
-
-  function leaseOf(node: string): Promise<LeaseObject> {
-    return lab.get(`/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases/berth-speaker-${node}`);
-  }
 });

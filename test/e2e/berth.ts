@@ -301,13 +301,13 @@ export class Berth {
   }
 
   /** Waits until every speaker and the active controller have renewed their Lease after `afterMs` (Unix time). */
-  async untilLeasesRenewed(afterMs: number): Promise<void> {
+  async untilLeasesRenewed(afterMs: number, timeoutMs = 90_000): Promise<void> {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${berthNamespace}/leases`;
     const haveRenewed = async () => {
       const { items } = await this.lab.get<{ items: { spec: { renewTime: string } }[] }>(path);
       return items.every(({ spec }) => Date.parse(spec.renewTime) > afterMs);
     };
-    await this.lab.waitUntil("every Lease to be renewed", haveRenewed, { timeoutMs: 90_000, everyMs: 200 });
+    await this.lab.waitUntil("every Lease to be renewed", haveRenewed, { timeoutMs, everyMs: 200 });
   }
 
   async untilLayer2GroupIs(...expected: readonly string[]): Promise<void> {

@@ -94,7 +94,7 @@ class DeadNodeFixture {
   async run(): Promise<DeadNodeResult> {
     const berth = this.#berth;
     const { lab } = berth;
-    await this.#berth.untilLeasesRenewed(this.#reconnectedAt + RELIST_MS);
+    await berth.untilLeasesRenewed(this.#reconnectedAt + RELIST_MS);
     const [victim, survivor] = await this.#chooseNodes();
     await placePair(berth, [victim, survivor], ns);
     const [cluster, local] = await Promise.all([berth.address("cluster", ns), berth.address("local", ns)]);
