@@ -6,6 +6,7 @@ import { beforeAll, describe, expect, test } from "@jest/globals";
 import { target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool, pool } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "allocation";
 const KEY = { "berth.dev/sharing-key": "edge" };
@@ -66,7 +67,7 @@ describe("address allocation", () => {
     await tenant.annotate("changing", "berth.dev/ips=10.99.0.40", "berth.dev/pool-");
     expect(await tenant.waitForReason("changing", "RequestNotMet")).toContain(`10.99.0.40 is in use by ${ns}/one`);
     await client.untilOk(20);
-    expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
+    expectNoFailedConnections(await client.finish());
     const states = tenant.watchAddresses("changing");
     await states.until("the watch to start", ({ lines }) => lines.length > 0);
     await tenant.annotate("changing", "berth.dev/ips=10.99.0.51");

@@ -5,6 +5,7 @@ import type { LabNode } from "../lab/plan.ts";
 import { target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "announcing";
 const LABEL = "berth.test/edge";
@@ -100,7 +101,7 @@ describe("editing a pool's l2 block while its address is in use", () => {
     // Only the lower bound is checked. The upper bound depends on the machine's load.
     expect(Date.now() - editedMs).toBeGreaterThan(25_000);
     await client.untilOk(30);
-    expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
+    expectNoFailedConnections(await client.finish());
     expect((await berth.vip(address)).status?.holder).toMatchObject({ node: preferred, reason: "hand-over-preferred" });
     const [replyingMac] = await berth.replyingMacs(address);
     expect(replyingMac).toBe((await berth.vip(address)).status?.holder?.mac);

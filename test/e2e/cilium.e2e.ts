@@ -10,6 +10,7 @@ import { renderCiliumChart, untilForwarding } from "../lab/addons/cilium.ts";
 import { berthNamespace, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool, pool } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "cilium";
 const DUAL_STACK = { families: "RequireDualStack" } as const;
@@ -50,7 +51,7 @@ test.each(["Cluster", "Local"] as const)("with policy %s, both families carry HT
       const client = lab.connect("c1", where, { mode });
       await client.untilOk(20);
       const summary = await client.finish();
-      expect(summary).toMatchObject({ failed: 0, errors: {} });
+      expectNoFailedConnections(summary);
       if (policy === "Local" && mode === "http")
         expect(Object.keys(summary.seenClients)).toEqual([lab.host("c1")[address.includes(":") ? "ipv6" : "ipv4"]]);
     }

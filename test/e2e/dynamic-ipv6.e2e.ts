@@ -10,6 +10,7 @@ import { berthNamespace, target } from "./berth.ts";
 import { type Addresses, addressesOf, DynamicPool, newPrefix, renumbered } from "./dynamic-pool.ts";
 import { useTenant } from "./fixture.ts";
 import { onNodes } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "dynamic-ipv6";
 const ULA = "fd00:a:b:1::/64";
@@ -55,7 +56,7 @@ describe("a pool with dynamicIPv6", () => {
     } finally {
       await finish();
     }
-    for (const summary of await finish()) expect(summary).toMatchObject({ failed: 0, errors: {} });
+    for (const summary of await finish()) expectNoFailedConnections(summary);
   }
 
   /** Every Service must keep its suffix and its IPv4 address, and release its old IPv6 address. */

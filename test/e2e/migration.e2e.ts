@@ -6,6 +6,7 @@ import { useTenantWithoutBerth } from "./fixture.ts";
 import type { ServiceOptions } from "./manifests.ts";
 import { installMetallb, metallbObject, uninstallMetallb } from "./metallb.ts";
 import { documentedSteps, UserShell } from "./migration-steps.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const WORK_ONLY = { priority: 1, serviceSelectors: [{ matchLabels: { use: "work" } }] };
 /** The pools are applied in this order, so "home" could give every Service a new address before the others exist. */
@@ -80,8 +81,7 @@ test("during a trial, Berth serves one Service and MetalLB's Services are undist
   await tenant.remove("later");
   await shell.run(uninstall?.map(inNamespace));
 
-  for (const summary of await Promise.all(clients.map((client) => client.finish())))
-    expect(summary).toMatchObject({ failed: 0, errors: {} });
+  for (const summary of await Promise.all(clients.map((client) => client.finish()))) expectNoFailedConnections(summary);
   expect(await objects()).toEqual(before);
 }, 600_000);
 
@@ -97,7 +97,7 @@ test("every Service keeps its addresses throughout, and in the end only Berth an
     await shell.run(prepare);
     // Until the switch, MetalLB's speakers serve every address.
     for (const summary of await Promise.all(clients.map((client) => client.finish())))
-      expect(summary).toMatchObject({ failed: 0, errors: {} });
+      expectNoFailedConnections(summary);
     await shell.run(switchOver);
     await Promise.all(all.map((a) => berth.holder(a)));
     await berth.expectReachable(...all);

@@ -11,6 +11,7 @@ import { changedFields, fluxStatus } from "../deploy/gitops.ts";
 import { berthNamespace, manifestPath, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool, service } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "smoke";
 const annotations = { "berth.dev/pool": "smoke" };
@@ -43,7 +44,7 @@ describe("smoke test", () => {
         await berth.waitUntilReachable("c1", target(address, port), { mode });
         const client = lab.connect("c1", target(address, port), { mode });
         await client.untilOk(20);
-        expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
+        expectNoFailedConnections(await client.finish());
       }
     });
     const row = await berth.kubectl("-n", ns, "get", "service", "web");

@@ -1,5 +1,6 @@
 /** Checks that clients do not notice an operation on Berth, such as a restart or an update. */
 import { expect } from "@jest/globals";
+import type { ConnectSummary } from "../lab/network/spawned.ts";
 import { type Berth, target } from "./berth.ts";
 import { service } from "./manifests.ts";
 
@@ -12,6 +13,11 @@ interface TrafficTargets {
   readonly annotations: Readonly<Record<string, string>>;
   /** All assigned addresses. Each gets traffic. */
   readonly addresses: readonly string[];
+}
+
+/** Compares the errors too, so that a failure shows them. */
+export function expectNoFailedConnections({ failed, errors }: ConnectSummary): void {
+  expect({ failed, errors }).toEqual({ failed: 0, errors: {} });
 }
 
 /**

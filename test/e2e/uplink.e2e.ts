@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from "@jest/globals";
 import { berthNamespace, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "uplink";
 /**
@@ -69,7 +70,7 @@ describe("the uplink check", () => {
     await breakUplink(before);
     const after = await berth.holder(address, (node) => node !== before, 60_000);
     await client.untilOk(30);
-    expect(await client.finish()).toMatchObject({ failed: 0, errors: {} });
+    expectNoFailedConnections(await client.finish());
     expect((await berth.vip(address)).status?.holder).toMatchObject({ node: after, reason: "hand-over-uplink-lost" });
     expect(await lostUplinks(before)).toBe('["eth0"]');
     expect(await metric(before, "berth_speaker_uplink_lost_interfaces")).toBe(1);

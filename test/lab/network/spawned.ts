@@ -87,7 +87,7 @@ export class Spawned {
 }
 
 /** The summary that `tools connect` prints when it exits; see tools/gaps.go. */
-interface ConnectSummary {
+export interface ConnectSummary {
   readonly attempts: number;
   readonly ok: number;
   readonly failed: number;
