@@ -8,6 +8,7 @@ import type { Lab } from "../lab/lab.ts";
 import { attachSharedLab } from "../lab/shared.ts";
 import { Berth } from "./berth.ts";
 import { namespace } from "./manifests.ts";
+import { untilNodeWatchesResume } from "./node-watches.ts";
 import { Tenant } from "./tenant.ts";
 
 const HOOK_TIMEOUT_MS = 600_000;
@@ -32,6 +33,10 @@ export interface TenantFixture extends BerthFixture {
 export function useLab(): LabFixture {
   const lab = attachSharedLab();
   const steps = new AsyncDisposableStack();
+  // This runs last, so that the next file starts with nodes that follow the API server.
+  steps.defer(async () => {
+    if (lab.hasRestartedApiServer) await untilNodeWatchesResume(new Berth(lab));
+  });
   afterAll(() => lab.heal().finally(() => steps.disposeAsync()), HOOK_TIMEOUT_MS);
   return { lab, onCleanUp: (step) => steps.defer(async () => void (await step())) };
 }

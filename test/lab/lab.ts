@@ -80,6 +80,7 @@ interface ConnectOptions {
  */
 export class Lab {
   readonly #state: LabState;
+  #hasRestartedApiServer = false;
   readonly kubeconfigPath = kubeconfigPath;
   readonly kubectlPath = kubectlPath;
   readonly logDir = logDir;
@@ -105,6 +106,10 @@ export class Lab {
   }
   get kubernetesDescription(): string {
     return this.#state.toolchain.description;
+  }
+  /** Counts only restarts through this object. */
+  get hasRestartedApiServer(): boolean {
+    return this.#hasRestartedApiServer;
   }
   /** The static program with `backend`, `connect` and `get`; runs in any namespace. */
   get toolsPath(): string {
@@ -295,6 +300,7 @@ export class Lab {
   }
   /** Starts those of its programs that are not running. */
   async startControlPlane(apiServerFlags: readonly string[] = []): Promise<void> {
+    this.#hasRestartedApiServer = true;
     restartProgram("kube-apiserver", this.#state.cgroups.recordRoot, apiServerFlags);
     const ready = async (): Promise<true | undefined> => ((await apiGet("/readyz")) === "ok" ? true : undefined);
     await waitFor("the API server to be ready again", ready, { timeoutMs: 60_000 });

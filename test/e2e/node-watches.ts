@@ -1,0 +1,28 @@
+/**
+ * After an API server outage, each watch of a kubelet or kube-proxy backs off for up to a minute, and once more if it
+ * has to relist. The Nodes are Ready meanwhile, but new pods do not start and new Services get no rules.
+ */
+import type { Berth } from "./berth.ts";
+import { backend, service } from "./manifests.ts";
+
+const NAME = "node-watches";
+const TIMEOUT_S = 180;
+
+/** Waits until every node has started a new pod and can connect to a new Service. */
+export async function untilNodeWatchesResume(berth: Berth): Promise<void> {
+  const { lab } = berth;
+  const nodes = lab.nodes.map(({ name }) => name);
+  const kubectl = (...args: readonly string[]) => berth.kubectl("-n", "default", ...args);
+  await berth.apply(backend(NAME, nodes), service(NAME, { type: "ClusterIP" }));
+  try {
+    await kubectl("rollout", "status", `deployment/${NAME}`, `--timeout=${TIMEOUT_S}s`);
+    const clusterIp = await kubectl("get", "service", NAME, "-o", "jsonpath={.spec.clusterIP}");
+    const request = ["curl", "--silent", "--noproxy", "*", "--max-time", "1", `http://${clusterIp}/`];
+    for (const node of nodes) {
+      const connects = async () => (await lab.exec(node, request)).code === 0;
+      await lab.waitUntil(`kube-proxy on ${node} to add a new Service`, connects, { timeoutMs: TIMEOUT_S * 1_000 });
+    }
+  } finally {
+    await kubectl("delete", "deployment,service", NAME, "--cascade=foreground");
+  }
+}
