@@ -12,6 +12,7 @@ import { berthNamespace, target } from "./berth.ts";
 import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
 import { useTenant } from "./fixture.ts";
 import { backend, manualPool, service } from "./manifests.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "bgp-faults";
 const routed = { namespace: ns, annotations: { "berth.dev/pool": "routed" }, families: "RequireDualStack" } as const;
@@ -55,8 +56,9 @@ test("with Local, only nodes with a ready pod announce, and pods see the client'
     await berth.waitUntilReachable("remote", target(address), { paths: 2 });
     const client = lab.connect("remote", target(address));
     await client.untilOk(60);
-    const { failed, nodes, seenClients } = await client.finish();
-    expect(failed).toBe(0);
+    const summary = await client.finish();
+    expectNoFailedConnections(summary);
+    const { nodes, seenClients } = summary;
     expect(Object.keys(nodes)).toEqual(["n2", "n3"]);
     expect(Object.keys(seenClients)).toEqual([address.includes(":") ? remoteClient.ipv6 : remoteClient.ipv4]);
   }

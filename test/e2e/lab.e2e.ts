@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from "@jest/globals";
 import { readyNodes } from "../lab/cluster/api-probe.ts";
 import { run } from "../lab/host/run.ts";
 import { useLab } from "./fixture.ts";
+import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const namespace = "lab-self-test";
 
@@ -112,7 +113,9 @@ describe("the lab", () => {
         for (const mode of ["tcp", "stream", "udp"] as const) {
           const connecting = lab.connect("c1", `${address}:30090`, { mode });
           await connecting.untilOk(5);
-          expect(await connecting.finish()).toMatchObject({ failed: 0, longestGapMs: 0 });
+          const summary = await connecting.finish();
+          expectNoFailedConnections(summary);
+          expect(summary.longestGapMs).toBe(0);
         }
       }
     }

@@ -51,7 +51,7 @@ export async function expectNoDisruption(
     );
   });
   expect(failures).toEqual([]);
-  for (const { failed } of summaries) expect(failed).toBe(0);
+  for (const summary of summaries) expectNoFailedConnections(summary);
   // Each stream used a single connection throughout, so none was reset.
   for (const { connections } of summaries.slice(fresh.length)) expect(connections).toBe(1);
   await berth.apply(service(name, { namespace: ns, annotations, app: "web" }));
