@@ -21,8 +21,8 @@ interface Assumption<T> {
 }
 
 /**
- * An assumption normally ends when the cached object changes. An object that was created and deleted while the watch
- * was disconnected never appears in the cache, so assumptions also expire after this time.
+ * An assumption normally ends when the cached object changes. No change follows if the object was created and deleted
+ * while the watch was disconnected, or if its deletion arrived before our response. So assumptions also expire.
  */
 export const ASSUMPTION_TTL_MS = 30_000;
 
@@ -40,9 +40,9 @@ export interface AssumeCache<T extends Versioned> {
   clear(): void;
 }
 
-function isOlder(cached: Versioned | undefined, written: Versioned | undefined): boolean {
-  if (cached === undefined || written === undefined) return false;
-  return compareResourceVersions(cached.meta.resourceVersion, written.meta.resourceVersion) === "lower";
+function isOlder(left: Versioned | undefined, right: Versioned | undefined): boolean {
+  if (left === undefined || right === undefined) return false;
+  return compareResourceVersions(left.meta.resourceVersion, right.meta.resourceVersion) === "lower";
 }
 
 /** Bounded: there is one assumption per written object, and it lasts at most 30 s. */
@@ -67,10 +67,11 @@ export function createAssumeCache<T extends Versioned>(cached: (key: string) => 
       return written !== undefined && written.meta.resourceVersion === cached(key)?.meta.resourceVersion;
     },
     assume(key, object, now) {
-      // The watch event arrived before the response to our request.
-      if (object !== undefined && cached(key)?.meta.resourceVersion === object.meta.resourceVersion)
-        assumed.delete(key);
-      else assumed.set(key, { object, basedOn: cached(key)?.meta.resourceVersion, sinceMs: now });
+      const current = cached(key);
+      const isSame = object !== undefined && object.meta.resourceVersion === current?.meta.resourceVersion;
+      // The watch delivered this version, and possibly later ones, before the response to our request arrived.
+      if (isSame || isOlder(object, current)) assumed.delete(key);
+      else assumed.set(key, { object, basedOn: current?.meta.resourceVersion, sinceMs: now });
     },
     expire(now) {
       const expired = [...assumed]

@@ -57,12 +57,12 @@ describe("assume cache", () => {
     expect(believed.isConfirmed("gone")).toBe(false);
   });
 
-  test("does not keep a write that the watch delivered before the response", () => {
-    const cache = new Map([["a", thing("5")]]);
+  test.each(["5", "6"])("does not keep write 5 if the watch delivered version %s before the response", (version) => {
+    const cache = new Map([["a", thing(version)]]);
     const believed = createAssumeCache<Thing>((key) => cache.get(key));
     believed.assume("a", thing("5"), 0);
+    expect(believed.get("a")).toEqual(thing(version));
     expect(believed.expire(ASSUMPTION_TTL_MS)).toEqual([]);
-    expect(believed.get("a")).toEqual(thing("5"));
   });
 
   test("expires an assumption that the watch never confirms", () => {

@@ -56,6 +56,27 @@ describe("changing the type", () => {
   });
 });
 
+test("frees a replaced address at once if the watch delivers the holder's withdrawal before a write's response", async () => {
+  const cluster = createCluster();
+  leaseOf(cluster, "n1");
+  cluster.service("web");
+  await cluster.settle();
+  hold(cluster, "10.0.0.1");
+  cluster.annotate("web", { "berth.dev/ips": "10.0.0.2" });
+  cluster.atWrite = async () => {
+    // The API server applies the write, but its response is still on the way.
+    cluster.process.proceed(0);
+    if (cluster.vipTable().includes("10.0.0.1 of first: ")) {
+      cluster.atWrite = undefined;
+      silence(cluster, "10.0.0.1");
+      cluster.deliverWatchEvents();
+    }
+    return "go on";
+  };
+  await cluster.settle(0);
+  expect(cluster.vipTable()).toEqual(["10.0.0.2 of first: default/web"]);
+});
+
 describe("the only address of a deleted Service", () => {
   test.each([
     ["with an explicit address request", { "berth.dev/ips": "10.0.0.1" }],
