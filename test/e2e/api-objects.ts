@@ -12,6 +12,7 @@ export interface ServiceObject {
     readonly uid: string;
     readonly finalizers?: readonly string[];
   };
+  readonly spec: { readonly clusterIP: string };
   readonly status: {
     readonly loadBalancer?: { readonly ingress?: readonly Ingress[] };
     readonly conditions?: readonly ConditionObject[];

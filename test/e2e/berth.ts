@@ -199,8 +199,8 @@ export class Berth {
     if (output.code !== 0) throw new Error(`the namespace ${namespace} is not gone: ${output.stderr}`);
   }
 
-  rollout(name: string, namespace = "default"): Promise<string> {
-    return this.kubectl("-n", namespace, "rollout", "status", `deployment/${name}`, "--timeout=60s");
+  rollout(name: string, namespace = "default", timeoutS = 60): Promise<string> {
+    return this.kubectl("-n", namespace, "rollout", "status", `deployment/${name}`, `--timeout=${timeoutS}s`);
   }
 
   service(name: string, namespace = "default"): Promise<ServiceObject> {

@@ -12,17 +12,16 @@ const TIMEOUT_S = 180;
 export async function untilNodeWatchesResume(berth: Berth): Promise<void> {
   const { lab } = berth;
   const nodes = lab.nodes.map(({ name }) => name);
-  const kubectl = (...args: readonly string[]) => berth.kubectl("-n", "default", ...args);
   await berth.apply(backend(NAME, nodes), service(NAME, { type: "ClusterIP" }));
   try {
-    await kubectl("rollout", "status", `deployment/${NAME}`, `--timeout=${TIMEOUT_S}s`);
-    const clusterIp = await kubectl("get", "service", NAME, "-o", "jsonpath={.spec.clusterIP}");
-    const request = ["curl", "--silent", "--noproxy", "*", "--max-time", "1", `http://${clusterIp}/`];
+    await berth.rollout(NAME, "default", TIMEOUT_S);
+    const { clusterIP } = (await berth.service(NAME)).spec;
+    const request = ["curl", "--silent", "--noproxy", "*", "--max-time", "1", `http://${clusterIP}/`];
     for (const node of nodes) {
       const connects = async () => (await lab.exec(node, request)).code === 0;
       await lab.waitUntil(`kube-proxy on ${node} to add a new Service`, connects, { timeoutMs: TIMEOUT_S * 1_000 });
     }
   } finally {
-    await kubectl("delete", "deployment,service", NAME, "--cascade=foreground");
+    await berth.kubectl("-n", "default", "delete", "deployment,service", NAME, "--cascade=foreground");
   }
 }
