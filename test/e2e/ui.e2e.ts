@@ -42,8 +42,7 @@ test("the open page shows a move, also after its controller has been replaced", 
   const off = await run("ui", "--port", "0");
   const [, command = ""] = /the status page is disabled.*: kubectl (.*)\n/.exec(off) ?? [off];
   await berth.kubectl(...command.split(" "));
-  const rolled = ["rollout", "status", "deployment/berth-controller", "--timeout=90s"];
-  await berth.kubectl("-n", berthNamespace, ...rolled);
+  await berth.rollout("berth-controller", berthNamespace, 90);
   const ui = new Spawned([process.execPath, ...args("ui", "--port", "0")]);
   forwarding = ui;
   await ui.until("the page", ({ lines }) => lines.length > 0, 30_000);
@@ -56,7 +55,7 @@ test("the open page shows a move, also after its controller has been replaced", 
   await browser?.until(`${held(to)} && ${row}.querySelector("mark")`);
   await browser?.until(`document.querySelector("#moves").textContent.includes("${from} → ${to} (hand-over-asked)")`);
   await berth.kubectl("-n", berthNamespace, "delete", "pod", "-l", "app.kubernetes.io/component=controller");
-  await berth.kubectl("-n", berthNamespace, ...rolled);
+  await berth.rollout("berth-controller", berthNamespace, 90);
   await run("-n", ns, "move", "web", "--to", last);
   await browser?.until(held(last));
 }, 240_000);
