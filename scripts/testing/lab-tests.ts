@@ -109,7 +109,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   monitoring: 90,
   "iptables/smoke": 90,
   "matrix/api-cut": 80,
-  "matrix/api-down": 80,
+  "matrix/api-down": 150,
   "matrix/api-slow": 30,
   "matrix/calm": 25,
   "matrix/cpu": 45,

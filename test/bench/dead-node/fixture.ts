@@ -2,11 +2,12 @@
 import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
 import { type Berth, MARK_PODS } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
+import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
 import { berthProduct } from "../products.ts";
-import { measureOutage, PAIR, placePair } from "./outage.ts";
+import { measureOutage, PAIR, placePair, SHORT_OUTAGE_MS } from "./outage.ts";
 import type { DeadNodeResult, DeadNodeRow } from "./rows.ts";
 
 const ns = "dead-node";
@@ -58,6 +59,8 @@ class DeadNodeFixture {
     await berth.kubectl("delete", "--ignore-not-found", `ippool/${ns}`, `bgpp/${ns}`);
     await this.#router?.stop();
     if (this.#row.victim === "bgp") await removeRemoteSegment([berth.lab.host(ROUTER_HOSTS.frr)]);
+    // Only a short outage leaves the victim's connections to the API server open.
+    if (!this.#row.markPods || this.#row.downMs > SHORT_OUTAGE_MS) await untilNodeWatchesResume(berth);
   }
 
   /** The pods follow the controllers, which is quicker than placing those. */

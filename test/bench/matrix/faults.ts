@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HolderRecord } from "../../e2e/api-objects.ts";
 import { berthNamespace } from "../../e2e/berth.ts";
+import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { countStaleFrames, duplicateClaimMs, longestReplyGapMs } from "./claims.ts";
 import { type MatrixFixture, ns, VICTIM } from "./fixture.ts";
@@ -96,6 +97,12 @@ export async function killNode(fixture: MatrixFixture): Promise<InjectedFault> {
   return { undo };
 }
 
+/** Ends a long loss of the API server. The next run must not measure a kube-proxy that is still out of date. */
+async function reconnectNodes({ berth }: MatrixFixture): Promise<void> {
+  await berth.lab.heal();
+  await untilNodeWatchesResume(berth);
+}
+
 export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<InjectedFault> {
   const { lab } = fixture.berth;
   await lab.stopControlPlane();
@@ -108,7 +115,7 @@ export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<Inject
     timeoutMs: 20_000,
     everyMs: 200,
   });
-  return {};
+  return { undo: () => reconnectNodes(fixture) };
 }
 
 interface NodeObject {
@@ -153,7 +160,7 @@ export async function cutOffFromApi(fixture: MatrixFixture): Promise<InjectedFau
   await sleep(10_000);
   const early = await countEarlyTakeovers(fixture);
   await lab.restoreApi(VICTIM);
-  return { observations: { early } };
+  return { observations: { early }, undo: () => reconnectNodes(fixture) };
 }
 
 const API_PAUSED_MS = 1_950;
