@@ -56,6 +56,16 @@ export interface LeaseObject {
   readonly spec: { readonly holderIdentity?: string };
 }
 
+export interface NodeObject {
+  readonly status: {
+    readonly conditions: readonly {
+      readonly type: string;
+      readonly status: string;
+      readonly lastTransitionTime: string;
+    }[];
+  };
+}
+
 export interface PodObject {
   readonly metadata: {
     readonly name: string;

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { HolderRecord } from "../../e2e/api-objects.ts";
+import type { HolderRecord, NodeObject } from "../../e2e/api-objects.ts";
 import { berthNamespace } from "../../e2e/berth.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -116,16 +116,6 @@ export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<Inject
     everyMs: 200,
   });
   return { undo: () => reconnectNodes(fixture) };
-}
-
-interface NodeObject {
-  readonly status: {
-    readonly conditions: readonly {
-      readonly type: string;
-      readonly status: string;
-      readonly lastTransitionTime: string;
-    }[];
-  };
 }
 
 /** Counts the addresses that another node took over while the victim's Node was still Ready. */
