@@ -107,10 +107,10 @@ class DeadNodeFixture {
     const client = this.#router === undefined ? "c1" : "remote";
     const outage = { namespace: ns, victim, client, addresses: { cluster, local }, downMs: this.#row.downMs };
     const watch = await PodWatch.start(lab);
-    const { failures, returnMs, reconnectedAt } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
+    const { reconnectedAt, ...figures } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
     this.#reconnectedAt = reconnectedAt;
     this.#runs += 1;
-    return { failures, returnMs, ...reviewMarks(watch.changes, { node: victim, reconnectedAt }) };
+    return { ...figures, ...reviewMarks(watch.changes, { node: victim, reconnectedAt }) };
   }
 }
 

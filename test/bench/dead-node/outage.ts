@@ -5,7 +5,7 @@
  * soon as requests succeed again, but not before `downMs`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPodReady, type PodObject } from "../../e2e/api-objects.ts";
+import { isPodReady, type NodeObject, type PodObject } from "../../e2e/api-objects.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -39,6 +39,8 @@ interface OutageResult<Name extends string> {
   readonly reconnectedAt: number;
   /** From then until its pod was ready and served a request. */
   readonly returnMs: number;
+  /** From then until the Node was Ready. After a short outage it still is. */
+  readonly nodeReadyMs: number;
 }
 
 /**
@@ -74,6 +76,16 @@ async function untilVictimServes(lab: Lab, { namespace, victim }: Outage<never>,
   return lab.waitFor(`the pod on ${victim} to serve a request`, served, WAIT);
 }
 
+/** Returns the time at which the Node was first seen Ready. */
+async function untilNodeReady(lab: Lab, node: string): Promise<number> {
+  const isReady = async () => {
+    const { conditions } = (await lab.get<NodeObject>(`/api/v1/nodes/${node}`)).status;
+    return conditions.some(({ type, status }) => type === "Ready" && status === "True");
+  };
+  await lab.waitUntil(`${node} to be Ready`, isReady, WAIT);
+  return Date.now();
+}
+
 export function measureOutage<Name extends string = never>(
   lab: Lab,
   outage: Outage<Name>,
@@ -95,10 +107,14 @@ export function measureOutage<Name extends string = never>(
       await untilSucceeding(lab, clients, RECOVERED_MS);
       const reconnectedAt = Date.now();
       await lab.plugCable(victim);
-      const returnMs = (await untilVictimServes(lab, outage, cluster)) - reconnectedAt;
+      const [servedAt, readyAt] = await Promise.all([
+        untilVictimServes(lab, outage, cluster),
+        untilNodeReady(lab, victim),
+      ]);
       await Promise.all(clients.map((one) => one.finish()));
       const entries = [...named].map(([name, { results }]) => [name, countFailures(results, faultAt, reconnectedAt)]);
-      return { failures: Object.fromEntries(entries), reconnectedAt, returnMs };
+      const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
+      return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs };
     } finally {
       await Promise.all([lab.plugCable(victim), ...clients.map(({ process }) => process.stop())]);
     }

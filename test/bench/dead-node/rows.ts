@@ -26,6 +26,7 @@ export interface DeadNodeRow {
 export interface DeadNodeResult {
   readonly failures: Readonly<Record<"cluster" | "local", Failures>>;
   readonly returnMs: number;
+  readonly nodeReadyMs: number;
   /** How often the controller marked a pod as not ready. */
   readonly marks: number;
   readonly wrongMarks: readonly string[];
@@ -65,8 +66,13 @@ export const deadNodeRows: readonly DeadNodeRow[] = [
 
 /** Returns a message for each limit that the run exceeded, and for wrong or missing marks. */
 export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeResult): readonly string[] {
-  const { failures, returnMs, marks, wrongMarks } = result;
-  const figures = { cluster: failures.cluster.lastFailedMs, local: failures.local.lastFailedMs, return: returnMs };
+  const { failures, returnMs, nodeReadyMs, marks, wrongMarks } = result;
+  const figures = {
+    cluster: failures.cluster.lastFailedMs,
+    local: failures.local.lastFailedMs,
+    // A pod cannot stay ready on a NotReady Node, whose kubelet first waits out a random back-off of up to a minute.
+    return: returnMs - nodeReadyMs,
+  };
   const late = (["cluster", "local", "return"] as const)
     .filter((name) => figures[name] > (limits[name] ?? Number.POSITIVE_INFINITY))
     .map((name) => `${name} is ${Math.round(figures[name])} ms, expected at most ${limits[name]}`);
@@ -78,10 +84,11 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
   ];
 }
 
-export function formatResult({ failures, returnMs, marks }: DeadNodeResult): string {
+export function formatResult({ failures, returnMs, nodeReadyMs, marks }: DeadNodeResult): string {
   const services = Object.entries(failures).map(
     ([name, { failed, lastFailedMs, failedAfterReturn }]) =>
       `${name} ${failed} failed until ${Math.round(lastFailedMs)} ms, ${failedAfterReturn} after the return`,
   );
-  return [...services, `${marks} marked`, `the pod served again after ${Math.round(returnMs)} ms`].join("; ");
+  const recovery = `the Node was Ready after ${nodeReadyMs} ms, and the pod served after ${Math.round(returnMs)} ms`;
+  return [...services, `${marks} marked`, recovery].join("; ");
 }
