@@ -1,6 +1,6 @@
 /**
  * After a node loses the API server, each watch of its kubelet and kube-proxy backs off for up to a minute, and once
- * more if it has to relist. The Node is Ready meanwhile, but new pods do not start and new Services get no rules.
+ * more if it has to relist. Even if the Node is Ready, new pods do not start and new Services get no rules.
  */
 import type { Berth } from "./berth.ts";
 import { backend, service } from "./manifests.ts";
