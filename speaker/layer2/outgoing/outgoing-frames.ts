@@ -2,7 +2,7 @@
 import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import { formatMac } from "../../../lib/address/mac.ts";
 import { multicastMac, solicitedNodeGroup } from "../../../lib/address/ndp.ts";
-import { BerthError } from "../../../lib/runtime/errors.ts";
+import { assertNever, BerthError } from "../../../lib/runtime/errors.ts";
 import { BROADCAST_MAC, ETHER_TYPE_ARP, ETHER_TYPE_IPV6, encodeEthernet } from "../../sockets/ethernet.ts";
 import type { DetectorProbe } from "../detector/types.ts";
 import { encodeArp } from "../packet/arp.ts";
@@ -13,6 +13,44 @@ const ALL_NODES_MAC = "33:33:00:00:00:01";
 
 /** An IPv4 address is announced by an ARP request and an ARP reply, an IPv6 address by an unsolicited advertisement. */
 export type AnnouncementForm = "request" | "reply" | "advertisement";
+
+/** A frame to send on `interface`. `address` is the IP address that it announces or probes. */
+export type OutgoingFrame = { readonly interface: string; readonly address: string } & (
+  | { readonly type: "announcement"; readonly form: AnnouncementForm }
+  | { readonly type: "probe"; readonly to?: string | undefined; readonly from?: string | undefined }
+  | ({ readonly type: "detector-probe" } & DetectorProbe)
+  /** An advertisement for one client, which the kernel has redirected to an outdated MAC. */
+  | { readonly type: "correction"; readonly client: Destination }
+);
+
+interface Destination {
+  readonly mac: string;
+  readonly address: string;
+}
+
+export interface FrameOutput {
+  /** Sends the frames in order. Returns the interfaces on which a frame could not be sent. */
+  send(frames: readonly OutgoingFrame[], counter: SentCounter): ReadonlySet<string>;
+}
+
+/** The counters for sent frames that are not replies. */
+export type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
+
+/** Writes the frame with `mac` as its source, and returns its end offset. */
+export function writeFrame(frame: OutgoingFrame, mac: string, out: Uint8Array, offset: number): number {
+  switch (frame.type) {
+    case "announcement":
+      return writeAnnouncement(frame.form, frame.address, mac, out, offset);
+    case "probe":
+      return writeProbe(frame.address, mac, out, offset, frame.to, frame.from);
+    case "detector-probe":
+      return writeDetectorProbe(frame, mac, out, offset);
+    case "correction":
+      return writeAdvertisementTo(frame.client, frame.address, mac, out, offset);
+    default:
+      return assertNever(frame);
+  }
+}
 
 /**
  * Writes an announcement and returns its end offset. ARP has the request form of RFC 5227 section 2.3 (target MAC zero)
@@ -39,13 +77,7 @@ export function writeAnnouncement(
  * Writes an unsolicited advertisement that maps `address` to `mac`, addressed to one host or group (RFC 4861 section
  * 7.2.6). Returns its end offset.
  */
-export function writeAdvertisementTo(
-  to: { readonly mac: string; readonly address: string },
-  address: string,
-  mac: string,
-  out: Uint8Array,
-  offset: number,
-): number {
+function writeAdvertisementTo(to: Destination, address: string, mac: string, out: Uint8Array, offset: number): number {
   const ipOffset = encodeEthernet({ destination: to.mac, source: mac, etherType: ETHER_TYPE_IPV6 }, out, offset);
   const flags = { router: false, solicited: false, override: true };
   const addresses = { source: address, destination: to.address, target: address };

@@ -11,6 +11,7 @@ import { BATCH_FRAMES, FrameBatch } from "../../sockets/frame-batch.ts";
 import type { Link } from "../../sockets/link.ts";
 import { PacketSocket } from "../../sockets/packet-socket.ts";
 import { isWireless } from "../../sockets/wireless.ts";
+import { type FrameOutput, type OutgoingFrame, type SentCounter, writeFrame } from "../outgoing/outgoing-frames.ts";
 import { arpFilter, ndFilter } from "../packet/bpf.ts";
 import { IPV6_NEXT_HEADER_OFFSET, NEXT_HEADER_HOP_BY_HOP } from "../packet/ipv6.ts";
 import type { AddressIndex } from "../responder/address-index.ts";
@@ -77,18 +78,7 @@ export interface ReconcileResult {
   readonly recreated: readonly OpenInterface[];
 }
 
-/** The counters for sent frames that are not replies. */
-type SentCounter = "announcements-sent" | "corrections-sent" | "probes-sent" | "liveness-sent";
-
-/** Writes one frame at `offset` and returns its end offset. */
-type WriteFrame = (mac: string, out: Uint8Array, offset: number) => number;
-export interface OutgoingFrame {
-  readonly interface: string;
-  readonly family: 4 | 6;
-  readonly write: WriteFrame;
-}
-
-export class InterfaceSockets {
+export class InterfaceSockets implements FrameOutput {
   readonly malformedSenders = new MalformedSenders();
   readonly #counters: Counters;
   readonly #received = new FrameBatch(RECEIVE_SLOT_BYTES);
@@ -271,10 +261,10 @@ export class InterfaceSockets {
     return drops;
   }
 
-  /** Sends the frames in order, batched per socket. Returns the interfaces on which a frame could not be sent. */
+  /** Batches the frames per socket. */
   send(frames: readonly OutgoingFrame[], counter: SentCounter): ReadonlySet<string> {
     const failed = new Set<string>();
-    const groups = Map.groupBy(frames, (frame) => `${frame.family} ${frame.interface}`);
+    const groups = Map.groupBy(frames, (frame) => `${isIpv6(frame)} ${frame.interface}`);
     for (const group of groups.values()) {
       for (let start = 0; start < group.length; start += BATCH_FRAMES) {
         const chunk = group.slice(start, start + BATCH_FRAMES);
@@ -292,9 +282,9 @@ export class InterfaceSockets {
     }
     chunk.forEach((frame, slot) => {
       const offset = slot * SEND_SLOT_BYTES;
-      this.#replies.setLength(slot, frame.write(iface.macText, this.#replies.frames, offset) - offset);
+      this.#replies.setLength(slot, writeFrame(frame, iface.macText, this.#replies.frames, offset) - offset);
     });
-    return this.#send(chunk[0]?.family === 4 ? iface.arp : iface.nd, this.#replies, chunk.length, counter);
+    return this.#send(chunk.some(isIpv6) ? iface.nd : iface.arp, this.#replies, chunk.length, counter);
   }
 
   #send(socket: PacketSocket, batch: FrameBatch, count: number, counter: "replies-sent" | SentCounter): boolean {
@@ -314,6 +304,10 @@ export class InterfaceSockets {
 /** Of the packets that pass the NDP filter, only MLD queries have an extension header. */
 function hasHopByHopHeader(frame: Uint8Array, offset: number): boolean {
   return frame[offset + ETHERNET_HEADER_BYTES + IPV6_NEXT_HEADER_OFFSET] === NEXT_HEADER_HOP_BY_HOP;
+}
+
+function isIpv6(frame: OutgoingFrame): boolean {
+  return frame.address.includes(":");
 }
 
 function closeInterface(iface: OpenInterface): void {

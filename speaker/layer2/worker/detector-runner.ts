@@ -4,17 +4,9 @@
  */
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
-import type {
-  Alarm,
-  DetectorEffect,
-  DetectorInput,
-  DetectorProbe,
-  DetectorReply,
-  WatchPlan,
-} from "../detector/types.ts";
-import { writeDetectorProbe } from "../outgoing/outgoing-frames.ts";
+import type { Alarm, DetectorEffect, DetectorInput, DetectorReply, WatchPlan } from "../detector/types.ts";
+import type { FrameOutput, OutgoingFrame } from "../outgoing/outgoing-frames.ts";
 import type { Counters } from "../responder/counters.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
 import type { FromWorker } from "./messages.ts";
 import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
@@ -22,7 +14,7 @@ import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts"
 const MAX_ALARMS_PER_ITERATION = 256;
 
 export class DetectorRunner {
-  readonly #sockets: InterfaceSockets;
+  readonly #output: FrameOutput;
   readonly #counters: Counters;
   readonly #post: (message: FromWorker) => void;
   /** Limits the reports about addresses that other nodes announce. */
@@ -35,8 +27,8 @@ export class DetectorRunner {
   #replies: DetectorReply[] = [];
   #alarms: Alarm[] = [];
 
-  constructor(sockets: InterfaceSockets, counters: Counters, post: (message: FromWorker) => void) {
-    this.#sockets = sockets;
+  constructor(output: FrameOutput, counters: Counters, post: (message: FromWorker) => void) {
+    this.#output = output;
     this.#counters = counters;
     this.#post = post;
   }
@@ -116,10 +108,10 @@ export class DetectorRunner {
     this.#wakeAt = wakeAt ?? Number.POSITIVE_INFINITY;
     const probeFrames: OutgoingFrame[] = [];
     for (const effect of effects) {
-      if (effect.type === "send-probe") probeFrames.push(toOutgoingFrame(effect.probe));
+      if (effect.type === "send-probe") probeFrames.push({ type: "detector-probe", ...effect.probe });
       else this.#report(effect, now);
     }
-    if (probeFrames.length > 0) this.#sockets.send(probeFrames, "liveness-sent");
+    if (probeFrames.length > 0) this.#output.send(probeFrames, "liveness-sent");
   }
 
   /** Posts a finding to the main thread. */
@@ -134,9 +126,4 @@ export class DetectorRunner {
     if (effect.type === "heard") this.#counters.add("heard");
     this.#post(effect.type === "verdict" ? { type: "verdict", ...effect.verdict } : effect);
   }
-}
-
-function toOutgoingFrame(probe: DetectorProbe): OutgoingFrame {
-  const write = (mac: string, out: Uint8Array, offset: number) => writeDetectorProbe(probe, mac, out, offset);
-  return { interface: probe.interface, family: probe.address.includes(":") ? 6 : 4, write };
 }

@@ -17,13 +17,13 @@
 import { FrameBatch } from "../../sockets/frame-batch.ts";
 import { PacketSocket } from "../../sockets/packet-socket.ts";
 import type { Poller } from "../../sockets/poller.ts";
-import { writeAdvertisementTo } from "../outgoing/outgoing-frames.ts";
+import type { OutgoingFrame } from "../outgoing/outgoing-frames.ts";
 import { redirectFilter } from "../packet/bpf.ts";
 import { readRedirect } from "../packet/redirect.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import { type AddressIndex, findV6 } from "../responder/address-index.ts";
 import type { Counters } from "../responder/counters.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
+import type { InterfaceSockets } from "../sockets/interface-sockets.ts";
 
 /**
  * A client retransmits for about this long after losing its connection. By then the kernel has failed to confirm its
@@ -116,9 +116,7 @@ export class RedirectCorrector {
     const { targetOffset, mac, address } = redirect;
     const indexed = findV6(announced, frames, targetOffset);
     if (indexed?.interfaces.includes(name) !== true) return undefined;
-    const write: OutgoingFrame["write"] = (ownMac, out, outOffset) =>
-      writeAdvertisementTo({ mac, address }, indexed.address, ownMac, out, outOffset);
-    return { interface: name, family: 6, write };
+    return { type: "correction", interface: name, address: indexed.address, client: { mac, address } };
   }
 
   /** Closes the captures that have expired or whose interface is gone. Returns true if any was closed. */

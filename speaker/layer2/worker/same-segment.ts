@@ -1,5 +1,4 @@
-import { writeProbe } from "../outgoing/outgoing-frames.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
+import type { FrameOutput, OutgoingFrame } from "../outgoing/outgoing-frames.ts";
 import type { FromWorker } from "./messages.ts";
 
 /**
@@ -12,7 +11,7 @@ import type { FromWorker } from "./messages.ts";
  */
 export class SameSegmentDetector {
   readonly #postToMainThread: (message: FromWorker) => void;
-  readonly #sockets: Pick<InterfaceSockets, "send">;
+  readonly #output: FrameOutput;
   /** Bounded by the pairs of interfaces in use. */
   readonly #reportedPairs = new Set<string>();
   /**
@@ -20,8 +19,8 @@ export class SameSegmentDetector {
    */
   readonly #receivedAt = new Map<string, number>();
 
-  constructor(sockets: Pick<InterfaceSockets, "send">, postToMainThread: (message: FromWorker) => void) {
-    this.#sockets = sockets;
+  constructor(output: FrameOutput, postToMainThread: (message: FromWorker) => void) {
+    this.#output = output;
     this.#postToMainThread = postToMainThread;
   }
 
@@ -38,7 +37,7 @@ export class SameSegmentDetector {
     // Send at most one probe per timeout, so that a flood of forged frames does not cause a flood of probes.
     if (this.#wasReceivedRecently(`${receiver} ${sender}`, now)) return;
     this.#receivedAt.set(`${receiver} ${sender}`, now);
-    this.#sockets.send([confirmationProbe(receiver)], "probes-sent");
+    this.#output.send([confirmationProbe(receiver)], "probes-sent");
   }
 
   reset(): void {
@@ -53,7 +52,7 @@ export class SameSegmentDetector {
 
 /** A harmless broadcast: an ARP probe (RFC 5227 section 2.1.1) for 0.0.0.0, which no host owns. */
 function confirmationProbe(interfaceName: string): OutgoingFrame {
-  return { interface: interfaceName, family: 4, write: (mac, out, offset) => writeProbe("0.0.0.0", mac, out, offset) };
+  return { type: "probe", interface: interfaceName, address: "0.0.0.0" };
 }
 
 /** How long a received frame counts as evidence. The confirmation normally arrives within milliseconds. */

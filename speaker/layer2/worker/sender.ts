@@ -1,6 +1,6 @@
 /** Runs the announcer and the prober, and sends their frames. */
 import { type AnnounceRequest, createAnnouncer, stepAnnouncer } from "../outgoing/announcer.ts";
-import { writeAnnouncement, writeProbe } from "../outgoing/outgoing-frames.ts";
+import type { FrameOutput } from "../outgoing/outgoing-frames.ts";
 import {
   createProber,
   type ProbeReply,
@@ -9,20 +9,19 @@ import {
   type ProberInput,
   stepProber,
 } from "../outgoing/prober.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../sockets/interface-sockets.ts";
 
 export type ProbeResult = Extract<ProberEffect, { type: "probed" }>;
 
 export class FrameSender {
-  readonly #sockets: InterfaceSockets;
+  readonly #output: FrameOutput;
   readonly #onProbeResult: (result: ProbeResult) => void;
   #announcer = createAnnouncer();
   #prober = createProber();
   /** When the next step is due. Until then `tick` does nothing. */
   #wakeAt = Number.POSITIVE_INFINITY;
 
-  constructor(sockets: InterfaceSockets, onProbeResult: (probed: ProbeResult) => void) {
-    this.#sockets = sockets;
+  constructor(output: FrameOutput, onProbeResult: (probed: ProbeResult) => void) {
+    this.#output = output;
     this.#onProbeResult = onProbeResult;
   }
 
@@ -65,12 +64,8 @@ export class FrameSender {
     this.#wakeAt = Number.POSITIVE_INFINITY;
     const { state, effects, wakeAt } = stepAnnouncer(this.#announcer, { type: "tick" }, now);
     this.#announcer = state;
-    this.#sockets.send(
-      effects.map(({ address, interface: name, form }): OutgoingFrame => {
-        const write = (mac: string, out: Uint8Array, offset: number) =>
-          writeAnnouncement(form, address, mac, out, offset);
-        return { interface: name, family: form === "advertisement" ? 6 : 4, write };
-      }),
+    this.#output.send(
+      effects.map((effect) => ({ ...effect, type: "announcement" })),
       "announcements-sent",
     );
     this.#scheduleWake(wakeAt);
@@ -87,12 +82,8 @@ export class FrameSender {
       this.#scheduleWake(wakeAt);
       for (const effect of effects) if (effect.type === "probed") this.#onProbeResult(effect);
       const probesToSend = effects.filter((effect) => effect.type === "send-probe");
-      const failed = this.#sockets.send(
-        probesToSend.map(({ address, interface: name, to, from }): OutgoingFrame => {
-          const write = (mac: string, out: Uint8Array, offset: number) =>
-            writeProbe(address, mac, out, offset, to, from);
-          return { interface: name, family: address.includes(":") ? 6 : 4, write };
-        }),
+      const failed = this.#output.send(
+        probesToSend.map((effect) => ({ ...effect, type: "probe" })),
         "probes-sent",
       );
       for (const name of failed) inputs.push({ type: "failed", interface: name });

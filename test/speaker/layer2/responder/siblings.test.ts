@@ -1,6 +1,10 @@
 import { describe, expect, test } from "@jest/globals";
+import {
+  type FrameOutput,
+  type OutgoingFrame,
+  writeFrame,
+} from "../../../../speaker/layer2/outgoing/outgoing-frames.ts";
 import { findSendingSibling, findSiblings } from "../../../../speaker/layer2/responder/siblings.ts";
-import type { InterfaceSockets, OutgoingFrame } from "../../../../speaker/layer2/sockets/interface-sockets.ts";
 import type { FromWorker } from "../../../../speaker/layer2/worker/messages.ts";
 import { SameSegmentDetector } from "../../../../speaker/layer2/worker/same-segment.ts";
 
@@ -42,7 +46,7 @@ describe("two interfaces on one segment", () => {
     const posted: FromWorker[] = [];
     const probedInterfaces: string[] = [];
     const frames: OutgoingFrame[] = [];
-    const send: InterfaceSockets["send"] = (out) => {
+    const send: FrameOutput["send"] = (out) => {
       frames.push(...out);
       probedInterfaces.push(...out.map((frame) => frame.interface));
       return new Set();
@@ -88,7 +92,7 @@ describe("two interfaces on one segment", () => {
     const out = new Uint8Array(64);
     const { frames, news } = listening();
     news.onSiblingFrame("eth1", "eth0", 0);
-    expect(frames.map(({ family, write }) => [family, write(eth1.mac, out, 0)])).toEqual([[4, 42]]);
+    expect(frames.map((frame) => writeFrame(frame, eth1.mac, out, 0))).toEqual([42]);
     expect([...out.subarray(0, 6)]).toEqual(Array(6).fill(0xff));
     // Sender and target address.
     expect([...out.subarray(28, 32), ...out.subarray(38, 42)]).toEqual(Array(8).fill(0));
