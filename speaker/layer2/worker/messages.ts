@@ -3,7 +3,7 @@
  *
  * The main thread decides which addresses this node holds, and sends their complete list, the table. Each version of
  * the table has a number, its generation. The worker owns all sockets. It replies for the addresses in the table, sends
- * announcements and probes, and runs the failure detector (frame-loop.ts). It reports claims, the frames in which
+ * announcements and probes, and runs the failure detector (core.ts). It reports claims, the frames in which
  * another host announces, replies for or probes an address. After a stall it fences itself (fence.ts).
  */
 import type { Link } from "../../sockets/link.ts";
