@@ -41,11 +41,11 @@ function recordChangesWithoutAnnouncement({ cluster, holder, others: [node = ""]
   cluster.run(10_000);
 }
 
-/** The worker's table has room for only one address. */
-const TRUNCATES_TABLE: Mutation = {
+/** The worker gets an empty table once a node holds all six addresses, so it drops those that it held before. */
+const EMPTIES_FULL_TABLE: Mutation = {
   effect: (effect) =>
-    effect.type === "worker" && effect.message.type === "table"
-      ? [{ ...effect, message: { ...effect.message, entries: effect.message.entries.slice(-1) } }]
+    effect.type === "worker" && effect.message.type === "table" && effect.message.entries.length === 6
+      ? [{ ...effect, message: { ...effect.message, entries: [] } }]
       : [effect],
 };
 
@@ -106,14 +106,14 @@ const CASES: readonly MutationCase[] = [
   {
     invariant: "a holder that is able to announce leaves no gap",
     violation: /gap: /,
-    mutation: TRUNCATES_TABLE,
+    mutation: EMPTIES_FULL_TABLE,
     options: { nodes: 2, addresses: 6 },
     run: holderDies,
   },
   {
     invariant: "only addresses in the worker's table are announced",
     violation: /which is not in the table/,
-    mutation: TRUNCATES_TABLE,
+    mutation: EMPTIES_FULL_TABLE,
     options: { nodes: 2, addresses: 6 },
     run: holderDies,
   },
