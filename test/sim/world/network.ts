@@ -1,7 +1,6 @@
 /** The simulated switch: which hosts can reach each other, and which frames are lost, duplicated or delayed. */
 import type { DetectorProbe } from "../../../speaker/layer2/detector/types.ts";
 import type { AnnouncementForm } from "../../../speaker/layer2/outgoing/outgoing-frames.ts";
-import type { Requester } from "./frame.ts";
 import type { SimHost } from "./host.ts";
 import { addressOf, gatewayOn, interfaceOn, linkLocalOf, macOf } from "./objects.ts";
 import type { Timeline } from "./timeline.ts";
@@ -10,6 +9,15 @@ import type { SimWorker } from "./worker.ts";
 
 /** The router's host name on the segment. */
 const ROUTER = "router";
+
+/**
+ * The MAC of the requesting node: `alarmBy` for a broadcast from its failure detector, `probeBy` for a probe before it
+ * announces.
+ */
+export interface Requester {
+  readonly alarmBy?: string;
+  readonly probeBy?: string;
+}
 
 /** One L2 segment. Every node has an interface on it. */
 export class SimNetwork {
@@ -245,7 +253,7 @@ export class SimNetwork {
     from: string,
     address: string,
     arrive: (mac: string) => void,
-    requester?: Partial<Requester>,
+    requester?: Requester,
     lateMs?: number,
   ): void {
     const { node } = worker;

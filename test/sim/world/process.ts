@@ -1,4 +1,4 @@
-/** One speaker process: the real speaker loop and heartbeat, with a simulated worker, API server and network. */
+/** One speaker process: the shipped main loop, heartbeat and worker core, with a simulated API server and network. */
 import { type Random, randomSeed } from "../../../lib/runtime/random.ts";
 import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inputs.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
@@ -182,7 +182,7 @@ export class SimProcess {
     if (this.#pausedMs === undefined || this.dead) return;
     this.#time.skip(this.#time.now - this.#pausedMs);
     this.#pausedMs = undefined;
-    this.worker.resume(this.#stopped === "all");
+    if (this.#stopped !== "all") this.worker.thaw();
     this.frozen = this.#stopped !== "nothing";
     if (!this.frozen) this.#catchUp();
   }
