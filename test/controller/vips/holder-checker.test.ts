@@ -16,8 +16,7 @@ describe("holder checker", () => {
   });
 
   /** The watch has delivered the renewal "5". */
-  function checker(api: KubeApi) {
-    const renewals = new LeaseTracker();
+  function checker(api: KubeApi, renewals = new LeaseTracker()) {
     renewals.observe("n1", parseRenewal(lease("5")), 0);
     return createHolderChecker({ api, namespace: "berth-system", renewals }, clock);
   }
@@ -25,9 +24,10 @@ describe("holder checker", () => {
   async function checkAt(
     respond: Responder,
     times: readonly number[],
+    renewals = new LeaseTracker(),
   ): Promise<{ found: readonly string[]; calls: readonly string[] }> {
     const { api, calls } = respondingWith(respond);
-    const holders = checker(api);
+    const holders = checker(api, renewals);
     const found: string[] = [];
     for (const at of times) {
       clock.ms = at;
@@ -62,6 +62,18 @@ describe("holder checker", () => {
     let version = 0;
     const { found } = await checkAt(() => lease("5", String(version++)), [0, 4000, 8000, 12_000]);
     expect(found.at(-1)).toBe("lease-expired");
+  });
+
+  test("counts from the last renewal of a Lease that has been deleted since", async () => {
+    const renewals = new LeaseTracker();
+    const respond: Responder = (_, path) => {
+      if (!path.includes("leases")) return {};
+      const current = clock.ms > 4000 ? undefined : lease(String(clock.ms));
+      renewals.observe("n1", current === undefined ? undefined : parseRenewal(current), clock.ms);
+      return current ?? notFound();
+    };
+    const { found } = await checkAt(respond, [0, 4000, 8000, 12_000, 14_000], renewals);
+    expect(found.slice(-2)).toEqual(["holding", "lease-expired"]);
   });
 
   test("treats a holder as gone when its Node is deleted", async () => {

@@ -1,6 +1,7 @@
 /** The status of BGPPeers and VirtualIPs follows the speakers' reports. */
 import { describe, expect, test } from "@jest/globals";
-import type { SessionReport } from "../../../../lib/model/bgp/report.ts";
+import { parseAddressSet } from "../../../../lib/model/bgp/address-set.ts";
+import { BGP_ANNOTATION, type SessionReport, serializeBgpReport } from "../../../../lib/model/bgp/report.ts";
 import { readCrd, schemaOf, violations } from "../../../crds/schema.ts";
 import { must } from "../../../objects.ts";
 import { ADDRESS, announcingCluster, type BgpCluster, DOWN, UP } from "./bgp-cluster.ts";
@@ -129,6 +130,17 @@ describe("a report", () => {
     cluster.patchLease("n2", patch);
     await cluster.settle(0);
     expect([cluster.connected(), bgpNodes(cluster)]).toEqual([["n1=0"], ["n1"]]);
+  });
+
+  test("counts at once if its Lease is new", async () => {
+    const cluster = await announcingCluster();
+    const report = { instance: "n3", rank: 0, sessions: [UP], announced: parseAddressSet([]) };
+    const annotations = { [BGP_ANNOTATION]: serializeBgpReport(report) };
+    const metadata = { name: "berth-speaker-n3", namespace: "berth-system", annotations };
+    const path = "/apis/coordination.k8s.io/v1/namespaces/berth-system/leases";
+    cluster.api.call({ verb: "create", path, body: { metadata, spec: { holderIdentity: "n3" } } });
+    await cluster.settle(0);
+    expect(cluster.connected()).toEqual(["n1=0", "n2=0", "n3=0"]);
   });
 
   test("is void while its Lease is expired, even for a new leader", async () => {

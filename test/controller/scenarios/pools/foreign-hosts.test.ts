@@ -100,6 +100,20 @@ describe("ignores reports that could wrongly exhaust a pool", () => {
     expect(cluster.addresses("second")).toEqual(["10.0.0.12"]);
   });
 
+  test.each([
+    [59_999, "10.0.0.11"],
+    [60_000, "10.0.0.10"],
+  ])("a Lease that was first seen a minute ago: a sweep at %i ms leads to %s", async (ms, address) => {
+    cluster.renew("n1", { "10.0.0.10": HOST });
+    cluster.restart();
+    await cluster.settle(ms);
+    // An address stays reserved for another 10 s after the sweep that drops its report.
+    await cluster.settle(10_000);
+    cluster.service("web");
+    await cluster.settle(0);
+    expect(cluster.addresses("web")).toEqual([address]);
+  });
+
   test("a dead speaker whose Lease is annotated by the controller", async () => {
     cluster.renew("n1", { "10.0.0.10": HOST });
     for (let at = 0; at < 8; at++) await cluster.settle(15_000);

@@ -1,0 +1,24 @@
+import { expect, test } from "@jest/globals";
+import { NodeLiveness } from "../../../controller/dead-nodes/liveness.ts";
+import { LeaseTracker } from "../../../controller/leases/tracker.ts";
+
+/** Has seen the Lease of n1 once, at `atMs`, or never. */
+function seenAt(atMs: number | undefined): LeaseTracker {
+  const tracker = new LeaseTracker();
+  if (atMs !== undefined) tracker.observe("n1", { instance: "n1", renewTime: "1" }, atMs);
+  return tracker;
+}
+
+test.each([
+  { last: "the kubelet's Lease", speakerMs: 0, kubeletMs: 0, expiredMs: 11_000 },
+  { last: "the speaker's Lease", speakerMs: 5_000, kubeletMs: 0, expiredMs: 15_000 },
+  { last: "its only Lease, the kubelet's,", speakerMs: undefined, kubeletMs: 0, expiredMs: 11_000 },
+])("a node is suspected once $last has expired, counting from first sight", ({ speakerMs, kubeletMs, expiredMs }) => {
+  const liveness = new NodeLiveness(seenAt(speakerMs), seenAt(kubeletMs));
+  expect(liveness.suspicion("n1", expiredMs - 1)).toBeUndefined();
+  expect(liveness.suspicion("n1", expiredMs)).toBe("expired");
+});
+
+test("a node without a kubelet Lease is not suspected", () => {
+  expect(new NodeLiveness(seenAt(0), seenAt(undefined)).suspicion("n1", 60_000)).toBeUndefined();
+});
