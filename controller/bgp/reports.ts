@@ -1,11 +1,10 @@
 /**
- * Tracks the BGP reports in the speakers' Leases. A report is void once its Lease has not
- * been renewed for LEASE_EXPIRY_MS. Mutated in place and uses no clock.
+ * Tracks the BGP reports in the speakers' Leases. A report is void once its Lease has expired. Mutated in place and
+ * uses no clock.
  */
 import type { Ip } from "../../lib/address/ip.ts";
 import type { AddressSet } from "../../lib/model/bgp/address-set.ts";
 import { type BgpReport, parseBgpReport } from "../../lib/model/bgp/report.ts";
-import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { RouteIndex } from "./route-index.ts";
@@ -62,6 +61,7 @@ export class BgpReports {
       return before !== undefined;
     }
     const isSameReport = before?.lease.instance === lease.instance && before.lease.bgpJson === lease.bgpJson;
+    // Unlike in `LeaseTracker.state`, a new Lease is confirmed, or each new node would hold up every VirtualIP's status.
     const isConfirmed = isRenewal || before?.isConfirmed === true;
     const isExpired = !isRenewal && before?.isExpired === true;
     const isSame = isSameReport && before.lease.leaving === lease.leaving;
@@ -134,7 +134,7 @@ export class BgpReports {
   }
 
   #expiryMs({ node, countFromMs }: Entry): number {
-    return Math.max(this.#renewals.renewedMs(node), countFromMs) + LEASE_EXPIRY_MS;
+    return this.#renewals.expiryMs(node, { sinceMs: countFromMs });
   }
 
   #replace(node: string, after: Entry | undefined): void {

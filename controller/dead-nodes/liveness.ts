@@ -3,18 +3,15 @@
  * outweighs a report: the node may be cut off on one network only, or the reporter may be wrong. Times are monotonic
  * milliseconds. Mutated in place and uses no clock.
  */
-import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 
 /**
  * - "reported": a running speaker reports the node gone, and the node has renewed neither Lease since.
- * - "expired": both Leases have stopped. A node that has only lost the API server looks the same, so pods are marked
- *   only if the kubelet's port has stopped replying too.
+ * - "expired": both Leases have stopped. An API server outage, or a node that has only lost the API server, looks the
+ *   same, so pods are marked only if the kubelet's port has stopped replying too.
  */
 type Suspicion = "reported" | "expired";
 
-/** By default, a kubelet renews its Lease every 10 to 10.4 s. */
-const KUBELET_EXPIRY_MS = 11_000;
 /** A starting kubelet may renew its Lease a moment before it writes the new boot ID to the Node. */
 const KUBELET_SETTLE_MS = 3_000;
 
@@ -49,14 +46,15 @@ export class NodeLiveness {
   /** Drops the reports of speakers whose own Lease has expired. */
   expireReports(nowMs: number): void {
     for (const reporter of this.#reports.keys())
-      if (this.#hasSpeakerExpired(reporter, nowMs)) this.setReport(reporter, []);
+      if (this.#speakers.state(reporter, nowMs) === "expired") this.setReport(reporter, []);
   }
 
   suspicion(node: string, nowMs: number): Suspicion | undefined {
     if (this.#isRefuted.get(node) === false) return "reported";
-    const kubeletMs = this.#kubelets.renewedMs(node);
-    const hasKubeletExpired = Number.isFinite(kubeletMs) && nowMs - kubeletMs >= KUBELET_EXPIRY_MS;
-    return hasKubeletExpired && this.#hasSpeakerExpired(node, nowMs) ? "expired" : undefined;
+    // A missing kubelet Lease is no evidence that the kubelet has stopped.
+    if (!Number.isFinite(this.#kubelets.renewedMs(node))) return undefined;
+    const hasKubeletExpired = this.#kubelets.state(node, nowMs, { timeout: "kubelet" }) === "expired";
+    return hasKubeletExpired && this.#speakers.state(node, nowMs) === "expired" ? "expired" : undefined;
   }
 
   /**
@@ -66,9 +64,5 @@ export class NodeLiveness {
   hasReturned(node: string, sinceMs: number, nowMs: number): boolean {
     const kubeletMs = this.#kubelets.renewedMs(node);
     return this.#speakers.renewedMs(node) > sinceMs || (kubeletMs > sinceMs && nowMs - kubeletMs >= KUBELET_SETTLE_MS);
-  }
-
-  #hasSpeakerExpired(node: string, nowMs: number): boolean {
-    return nowMs - this.#speakers.renewedMs(node) >= LEASE_EXPIRY_MS;
   }
 }

@@ -7,7 +7,7 @@ import type { Cache } from "../../lib/kube/informer.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { DHCP_REQUESTS_ANNOTATION, serializeDhcpRequests } from "../../lib/model/dhcp.ts";
-import { LEASE_EXPIRY_MS, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
+import type { RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import { LEASED_CONDITION } from "../../lib/model/virtual-ip.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -142,8 +142,8 @@ export class DhcpReconciler {
     const before = allocations.dhcp.reports;
     // Only a renewal that this leader has seen counts. To a controller that has just started, a node that has been off
     // for days looks alive, and a standby's watch may have stalled before the report that the last leader acted on.
-    const trustedAfterMs = Math.max(this.#beganMs, clock.monotonicMs() - LEASE_EXPIRY_MS);
-    const isRunning = (node: string) => renewals.hasRenewedSince(node, trustedAfterMs);
+    const now = clock.monotonicMs();
+    const isRunning = (node: string) => renewals.state(node, now, { sinceMs: this.#beganMs }) === "fresh";
     const reports = combineReports(leases.list().filter((lease) => lease.dhcpReportsJson && isRunning(lease.node)));
     allocations.dhcp.reports = reports;
     const changed = [...listLeases(allocations).values()].filter(

@@ -12,7 +12,7 @@ export interface GroupCandidate {
   /** The speaker renews its Lease and is not shutting down. */
   readonly isLive: boolean;
   /** This process has yet to see a renewal, so a speaker that counts as live may have been dead for days. */
-  readonly isFirstSeen: boolean;
+  readonly isUnconfirmed: boolean;
   /** The Lease already has the annotation that lets the speaker leave. */
   readonly mayLeave: boolean;
   /** No speaker that knows about the group has written this Lease. */
@@ -34,7 +34,7 @@ export function planLayer2Group(
   const group = new Set(selections.flat());
   for (const selected of selections) {
     // While it is uncertain which speakers are live, an extra speaker neither joins nor leaves.
-    if (!needsExtraSpeaker(selected, ({ isLive, isFirstSeen }) => isLive && !isFirstSeen)) continue;
+    if (!needsExtraSpeaker(selected, ({ isLive, isUnconfirmed }) => isLive && !isUnconfirmed)) continue;
     const extra = chooseExtraSpeaker(selected, speakers, group);
     if (extra !== undefined && (!extra.mayLeave || needsExtraSpeaker(selected, ({ isLive }) => isLive)))
       group.add(extra);

@@ -11,7 +11,7 @@ import { speakerLeasePath } from "../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { LAYER2_KEY } from "../../lib/model/layer2-group.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import { LEASE_EXPIRY_MS, nodeOfLeaseKey, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
+import { nodeOfLeaseKey, speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -123,12 +123,12 @@ export class Layer2Reconciler {
   }
 
   #candidate({ node, instance, leaving, interfacesJson, mayLeaveLayer2, layer2Label }: LeaseSummary): GroupCandidate {
-    const isFresh = this.#deps.clock.monotonicMs() < this.#deps.renewals.renewedMs(node) + LEASE_EXPIRY_MS;
+    const state = this.#deps.renewals.state(node, this.#deps.clock.monotonicMs());
     return {
       node,
       labels: this.#deps.nodes.get(node)?.labels ?? {},
-      isLive: isFresh && instance !== "" && !leaving,
-      isFirstSeen: this.#deps.renewals.isFirstSeen(node),
+      isLive: state !== "expired" && instance !== "" && !leaving,
+      isUnconfirmed: state === "unconfirmed",
       mayLeave: mayLeaveLayer2,
       isOlderVersion: layer2Label === undefined,
       interfacesJson,

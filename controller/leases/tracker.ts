@@ -1,8 +1,22 @@
 /**
- * Records when this process saw each node's Lease renewed. Everything in the controller that asks whether a speaker is
- * alive uses it, each with its own timeout. Times are monotonic milliseconds. Mutated in place and uses no clock.
+ * Records when this process saw each node's Lease renewed, and judges the Lease's age. Times are monotonic
+ * milliseconds. Mutated in place and uses no clock.
  */
-import { isRenewed, type Renewal } from "../../lib/model/speaker-lease.ts";
+import { isRenewed, LEASE_EXPIRY_MS, type Renewal } from "../../lib/model/speaker-lease.ts";
+
+const TIMEOUTS_MS = {
+  speaker: LEASE_EXPIRY_MS,
+  /** By default, a kubelet renews its Lease every 10 to 10.4 s. */
+  kubelet: 11_000,
+  /** A speaker that has stopped is no longer probing the foreign hosts that it reported. */
+  foreignHosts: 60_000,
+};
+
+interface AgeOptions {
+  readonly timeout?: keyof typeof TIMEOUTS_MS;
+  /** Renewals may have failed or been missed until then, as in an API server outage. The age counts from no earlier. */
+  readonly sinceMs?: number;
+}
 
 interface Entry {
   readonly renewal: Renewal;
@@ -38,14 +52,20 @@ export class LeaseTracker {
     return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether `renewedMs` is only when the Lease was first seen, so that its last renewal may be days old. */
-  isFirstSeen(node: string): boolean {
-    return this.#entries.get(node)?.isFirstSeen === true;
+  /**
+   * - "expired": the timeout has passed without a renewal. A missing Lease counts as never renewed.
+   * - "unconfirmed": not expired, but no renewal was seen after first sight and `sinceMs`. The node may be long dead.
+   * - "fresh": a renewal was seen. Releasing a Lease counts as one, so check its holder too.
+   */
+  state(node: string, nowMs: number, options: AgeOptions = {}): "fresh" | "unconfirmed" | "expired" {
+    if (nowMs >= this.expiryMs(node, options)) return "expired";
+    const { sinceMs = Number.NEGATIVE_INFINITY } = options;
+    return this.#entries.get(node)?.isFirstSeen === false && this.renewedMs(node) > sinceMs ? "fresh" : "unconfirmed";
   }
 
-  /** Whether a renewal was seen after `sinceMs`. The first sight of a Lease does not count. */
-  hasRenewedSince(node: string, sinceMs: number): boolean {
-    return !this.isFirstSeen(node) && this.renewedMs(node) > sinceMs;
+  /** When the Lease expires, unless it is renewed. */
+  expiryMs(node: string, { timeout = "speaker", sinceMs = Number.NEGATIVE_INFINITY }: AgeOptions = {}): number {
+    return Math.max(this.renewedMs(node), sinceMs) + TIMEOUTS_MS[timeout];
   }
 
   /** When any Lease was last renewed, including those deleted since. */

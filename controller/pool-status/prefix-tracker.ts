@@ -8,7 +8,7 @@ import type { DesiredCondition } from "../../lib/model/conditions.ts";
 import { formatIpv6Prefix } from "../../lib/model/ipv6-prefixes.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
 import { type L2Rules, matchesSelector } from "../../lib/model/selector.ts";
-import { LEASE_EXPIRY_MS, type RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
+import type { RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import { type Allocations, vipsOfPool } from "../ipam/allocation/allocations.ts";
 import { ipOfVipName } from "../ipam/allocation/vips.ts";
 import { type DynamicIPv6, hasSuffix, PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
@@ -102,7 +102,7 @@ export class PrefixTracker {
     });
     this.#network = subnetsBeside(current, this.#network, selected, l2.interfaces);
     for (const lease of selected) {
-      const isLive = now - renewals.renewedMs(lease.node) < LEASE_EXPIRY_MS;
+      const isLive = renewals.state(lease.node, now) !== "expired";
       const report = isLive ? readReport(lease, l2.interfaces, current, this.#network) : undefined;
       if (report === undefined) silentSinceMs.set(lease.node, this.#silentSinceMs.get(lease.node) ?? now);
       else reports.push(report);
@@ -114,10 +114,10 @@ export class PrefixTracker {
     // To a controller that has just started, a node that has been off for days looks alive, with the prefixes of then.
     // And a new leader's Lease watch may have stalled before the change that the pool's status already shows.
     this.#startedMs ??= now;
-    const trustedAfterMs = current === undefined ? Number.NEGATIVE_INFINITY : this.#startedMs;
+    const options = current === undefined ? {} : { sinceMs: this.#startedMs };
     const unconfirmed = reports
       .map(({ node }) => node)
-      .filter((node) => !renewals.hasRenewedSince(node, trustedAfterMs));
+      .filter((node) => renewals.state(node, now, options) !== "fresh");
     return { reports, awaited: [...awaited, ...unconfirmed] };
   }
 }

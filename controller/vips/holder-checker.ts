@@ -8,7 +8,9 @@
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { hasUnseenRenewal, type LeaseReadDeps } from "../leases/read-lease.ts";
-import { evaluateHolder, HOLDER_CHECK_MS, type HolderStatus, type LeaseReads, recordLeaseRead } from "./release.ts";
+import { HOLDER_CHECK_MS, type LeaseReads, recordLeaseRead } from "./release.ts";
+
+type HolderStatus = "node-gone" | "lease-expired" | "holding";
 
 export interface HolderChecker {
   /**
@@ -39,10 +41,12 @@ export function createHolderChecker(deps: LeaseReadDeps, clock: { monotonicMs():
     before: LeaseReads | undefined,
   ): Promise<{ status: HolderStatus; reads: LeaseReads | undefined }> {
     const nodeObject = await ignoreNotFound(api.get(apiPath("v1", "nodes", { name: node })));
-    if (nodeObject === undefined) return { status: evaluateHolder(false, before), reads: before };
+    if (nodeObject === undefined) return { status: "node-gone", reads: before };
     const renewedMs = (await hasUnseenRenewal(deps, node)) ? clock.monotonicMs() : renewals.renewedMs(node);
     const reads = recordLeaseRead(before, renewedMs, clock.monotonicMs());
-    return { status: evaluateHolder(true, reads), reads };
+    // Only time that is covered by direct reads counts, because a wrong result lets two nodes announce the address.
+    const state = renewals.state(node, reads.lastMs, { sinceMs: reads.sinceMs });
+    return { status: state === "expired" ? "lease-expired" : "holding", reads };
   }
 
   return {

@@ -13,7 +13,6 @@
  */
 
 import { VIRTUAL_IP_FINALIZER } from "../../lib/model/meta.ts";
-import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
 import type { Quarantine, VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { isBeingReleased } from "../ipam/allocation/vips.ts";
 
@@ -38,10 +37,6 @@ export function recordLeaseRead(before: LeaseReads | undefined, renewedMs: numbe
   return { sinceMs: isContinuous ? Math.max(before.sinceMs, renewedMs) : now, lastMs: now };
 }
 
-export function isExpired(reads: LeaseReads): boolean {
-  return reads.lastMs - reads.sinceMs >= LEASE_EXPIRY_MS;
-}
-
 type ReleaseDecision =
   /** In use, or being deleted and waiting only for another program's finalizer. */
   | { readonly type: "stays" }
@@ -61,12 +56,4 @@ export function evaluateRelease(vip: VirtualIP): ReleaseDecision {
   if (isBeingReleased(vip)) return { type: "releasing" };
   if (hasOldFinalizer) return { type: "remove-finalizer" };
   return services.length > 0 || quarantine === undefined ? { type: "stays" } : { type: "quarantined", quarantine };
-}
-
-/** The result of reading a holder's Node and Lease. */
-export type HolderStatus = "node-gone" | "lease-expired" | "holding";
-
-export function evaluateHolder(nodeExists: boolean, reads: LeaseReads | undefined): HolderStatus {
-  if (!nodeExists) return "node-gone";
-  return reads !== undefined && isExpired(reads) ? "lease-expired" : "holding";
 }

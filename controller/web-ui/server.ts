@@ -133,7 +133,7 @@ function currentPageState(
   const { services, vips, pools, nodes, leases, renewals } = watches;
   const { lease, changedMs } = observedLease();
   // Ages count up to the latest renewal of any Lease, and not up to now. Otherwise an API server outage would make
-  // every node look dead.
+  // every node look dead. The view takes ages rather than states, because the plugin shares it and has no tracker.
   const latestMs = Math.max(changedMs, renewals.latestRenewalMs);
   const speakerAges = new Map(leases.list().map(({ node }) => [node, latestMs - renewals.renewedMs(node)]));
   const view = {

@@ -171,7 +171,7 @@ test("a Lease that changed while no watch was running does not count as a renewa
   cluster.listLeases = async () => [speakerLease(2)];
   leases.start();
   await settle();
-  expect(renewals.isFirstSeen("n1")).toBe(true);
+  expect(renewals.state("n1", cluster.time.monotonicMs())).toBe("unconfirmed");
   cluster.openWatch(LEASES)?.handlers.onEvent("MODIFIED", speakerLease(3));
-  expect(renewals.isFirstSeen("n1")).toBe(false);
+  expect(renewals.state("n1", cluster.time.monotonicMs())).toBe("fresh");
 });

@@ -38,11 +38,6 @@ export interface ReservedAddressCaches {
 }
 
 const EMPTY_HISTORY: ReservedHistory = { reserved: [], recentlyRemoved: [] };
-/**
- * How long a speaker's foreign hosts count after its last Lease renewal. A speaker renews every few seconds. One that
- * has stopped is no longer probing those hosts, so its report goes stale.
- */
-const FOREIGN_HOSTS_TTL_MS = 60_000;
 
 export class ReservedAddressSource {
   readonly #caches: ReservedAddressCaches;
@@ -148,9 +143,10 @@ export class ReservedAddressSource {
     return foreignHostsJson !== "" && this.#caches.nodes.get(node) !== undefined && this.#isRecentlyRenewed(node);
   }
 
+  /** An unconfirmed Lease counts and the timeout is long, because skipping a free address is safer than a conflict. */
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
-    return now - this.#renewals.renewedMs(node) < FOREIGN_HOSTS_TTL_MS;
+    return this.#renewals.state(node, now, { timeout: "foreignHosts" }) !== "expired";
   }
 }
 

@@ -17,12 +17,12 @@ function inSubnets(...subnets: readonly string[]): Partial<GroupCandidate> {
 }
 
 function speaker(node: string, changes: Partial<GroupCandidate> = {}): GroupCandidate {
-  const usual = { isLive: true, isFirstSeen: false, mayLeave: false, isOlderVersion: false, interfacesJson: "[]" };
+  const usual = { isLive: true, isUnconfirmed: false, mayLeave: false, isOlderVersion: false, interfacesJson: "[]" };
   return { node, labels: { name: node }, ...usual, ...changes };
 }
 
 const DEAD = { isLive: false };
-const FIRST_SEEN = { isFirstSeen: true };
+const UNCONFIRMED = { isUnconfirmed: true };
 const LEFT = { mayLeave: true };
 const LAN = inSubnets("10.0.0.0/24");
 const VLAN = inSubnets("10.0.0.0/24", "10.0.7.0/24");
@@ -38,8 +38,8 @@ test.each<[string, Parameters<typeof planLayer2Group>[0], Record<string, Partial
   ["the only selected speaker is dead", [selecting("c")], { c: DEAD }, "ac"],
   ["two selected speakers get a witness", [selecting("de")], {}, "ade"],
   ["so do the last two of three", [selecting("cde")], { c: DEAD }, "acde"],
-  ["the witness stays while the third may be dead", [selecting("cde")], { c: FIRST_SEEN }, "acde"],
-  ["but none joins on that suspicion", [selecting("cde")], { a: LEFT, b: LEFT, c: FIRST_SEEN }, "cde"],
+  ["the witness stays while the third may be dead", [selecting("cde")], { c: UNCONFIRMED }, "acde"],
+  ["but none joins on that suspicion", [selecting("cde")], { a: LEFT, b: LEFT, c: UNCONFIRMED }, "cde"],
   ["one joins once the third is dead", [selecting("cde")], { a: LEFT, b: LEFT, c: DEAD }, "acde"],
   ["the witness is alive", [selecting("de")], { a: DEAD }, "bde"],
   ["the witness stays the same", [selecting("de")], { a: { mayLeave: true } }, "bde"],

@@ -64,6 +64,35 @@ describe("holder checker", () => {
     expect(found.at(-1)).toBe("lease-expired");
   });
 
+  test.each([
+    { name: "after a single read", times: [60_000] },
+    { name: "whose Lease is unchanged for just under 10 s", times: [0, 4000, 8000, 9999] },
+    { name: "at the end of an API server outage", times: [0, 4000, 30_000] },
+    { name: "in the first seconds after an outage", times: [0, 30_000, 34_000] },
+  ])("treats a holder as alive $name", async ({ times }) => {
+    expect((await checkAt(() => lease("5"), times)).found.at(-1)).toBe("holding");
+  });
+
+  test("counts from a renewal that the watch has missed and then delivers", async () => {
+    const renewals = new LeaseTracker();
+    const respond = () => {
+      if (clock.ms === 8000) renewals.observe("n1", parseRenewal(lease("6")), 7000);
+      return lease(clock.ms < 4000 ? "5" : "6");
+    };
+    const { found } = await checkAt(respond, [0, 4000, 8000, 12_000, 15_000, 17_000], renewals);
+    expect(found.indexOf("lease-expired")).toBe(5);
+  });
+
+  test("treats a holder as gone when its Lease is missing for 10 s", async () => {
+    const renewals = new LeaseTracker();
+    const respond: Responder = (_, path) => {
+      renewals.clear();
+      return path.includes("leases") ? notFound() : {};
+    };
+    const { found } = await checkAt(respond, [0, 4000, 8000, 12_000], renewals);
+    expect(found).toEqual(["holding", "holding", "holding", "lease-expired"]);
+  });
+
   test("counts from the last renewal of a Lease that has been deleted since", async () => {
     const renewals = new LeaseTracker();
     const respond: Responder = (_, path) => {

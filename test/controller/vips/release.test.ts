@@ -1,12 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { holderOf } from "../../../controller/ipam/allocation/vips.ts";
-import {
-  evaluateHolder,
-  evaluateRelease,
-  isExpired,
-  type LeaseReads,
-  recordLeaseRead,
-} from "../../../controller/vips/release.ts";
+import { evaluateRelease } from "../../../controller/vips/release.ts";
 import { serviceOf, vipOf } from "../../objects.ts";
 
 const OLD = { finalizers: ["berth.dev/held"] };
@@ -50,49 +44,5 @@ describe("releasing a VirtualIP", () => {
     { name: "held", holder: { node: "n1" }, node: "n1" },
   ])("finds the current holder: $name", ({ holder, node }) => {
     expect(holderOf(vipOf("10.0.0.1", undefined, holder === undefined ? {} : { holder }))).toBe(node);
-  });
-
-  const read = (...reads: readonly (readonly [renewedMs: number, atMs: number])[]) =>
-    reads.reduce<LeaseReads | undefined>(
-      (before, [renewedMs, at]) => recordLeaseRead(before, renewedMs, at),
-      undefined,
-    );
-
-  test.each([
-    { name: "a Lease is not expired after a single read", reads: read([0, 0]), expired: false },
-    {
-      name: "a Lease unchanged for just under 10 s is not expired",
-      reads: read([0, 0], [0, 4000], [0, 8000], [0, 9999]),
-      expired: false,
-    },
-    {
-      name: "a Lease unchanged for 10 s is expired",
-      reads: read([0, 0], [0, 4000], [0, 8000], [0, 10_000]),
-      expired: true,
-    },
-    {
-      name: "a Lease renewed between reads is not expired",
-      reads: read([0, 0], [0, 4000], [7000, 8000], [7000, 10_000]),
-      expired: false,
-    },
-    {
-      name: "a Lease missing for 10 s is expired",
-      reads: read([-Infinity, 0], [-Infinity, 4000], [-Infinity, 8000], [-Infinity, 12_000]),
-      expired: true,
-    },
-    {
-      name: "an API server outage does not count towards expiry",
-      reads: read([0, 0], [0, 4000], [0, 30_000]),
-      expired: false,
-    },
-    {
-      name: "a Lease is not expired in the first seconds after an outage",
-      reads: read([0, 0], [0, 30_000], [0, 34_000]),
-      expired: false,
-    },
-  ])("$name", ({ reads, expired }) => {
-    expect(reads !== undefined && isExpired(reads)).toBe(expired);
-    expect(evaluateHolder(true, reads)).toBe(expired ? "lease-expired" : "holding");
-    expect(evaluateHolder(false, reads)).toBe("node-gone");
   });
 });
