@@ -200,7 +200,7 @@ export class App {
     );
     // Builds the allocation state from the caches and starts reconciling. `end` discards that state.
     this.#controller.begin();
-    this.#layer2.sweep();
+    this.#layer2.begin();
   }
 
   #stopWorking(): void {

@@ -11,7 +11,7 @@ export interface GroupCandidate {
   readonly labels: Labels;
   /** The speaker renews its Lease and is not shutting down. */
   readonly isLive: boolean;
-  /** This process has yet to see a renewal, so a speaker that counts as live may have been dead for days. */
+  /** This leader has yet to see a renewal, so a speaker that counts as live may have been dead for days. */
   readonly isUnconfirmed: boolean;
   /** The Lease already has the annotation that lets the speaker leave. */
   readonly mayLeave: boolean;

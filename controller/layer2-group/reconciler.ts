@@ -50,6 +50,7 @@ export class Layer2Reconciler {
   /** By node, the input of the last plan. */
   #planned = new Map<string, GroupCandidate>();
   #group: ReadonlySet<string> = new Set();
+  #beganMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Layer2ReconcilerDeps) {
     this.#deps = deps;
@@ -64,9 +65,15 @@ export class Layer2Reconciler {
     if (resource === "ippools" || (node !== undefined && this.#hasChanged(node))) this.#enqueue({ type: "plan" });
   }
 
+  /** Call it on becoming leader. Each Lease gets the full timeout, since an API server outage may have just ended. */
+  begin(): void {
+    this.#beganMs = this.#deps.clock.monotonicMs();
+    this.sweep();
+  }
+
   /**
-   * Call it on becoming leader and then regularly, to notice expired Leases and stale labels. A speaker normally updates
-   * its own label, but one from before the group, which runs after a rollback, does not.
+   * Call it regularly, to notice expired Leases and stale labels. A speaker normally updates its own label, but one
+   * from before the group, which runs after a rollback, does not.
    */
   sweep(): void {
     this.#enqueue({ type: "plan" });
@@ -123,7 +130,7 @@ export class Layer2Reconciler {
   }
 
   #candidate({ node, instance, leaving, interfacesJson, mayLeaveLayer2, layer2Label }: LeaseSummary): GroupCandidate {
-    const state = this.#deps.renewals.state(node, this.#deps.clock.monotonicMs());
+    const state = this.#deps.renewals.state(node, this.#deps.clock.monotonicMs(), { sinceMs: this.#beganMs });
     return {
       node,
       labels: this.#deps.nodes.get(node)?.labels ?? {},

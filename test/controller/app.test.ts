@@ -15,8 +15,8 @@ const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`;
 const LEADER = `${LEASES}/berth-controller`;
 const SETTING = { metadata: { namespace: NAMESPACE, name: MARK_PODS_CONFIG_MAP, uid: "c", resourceVersion: "2" } };
 
-function speakerLease(version: number): Json {
-  const metadata = { namespace: NAMESPACE, name: "berth-speaker-n1", uid: "s", resourceVersion: `${version}` };
+function speakerLease(version: number, node = "n1"): Json {
+  const metadata = { namespace: NAMESPACE, name: `berth-speaker-${node}`, uid: node, resourceVersion: `${version}` };
   return { metadata, spec: { holderIdentity: "speaker/1", renewTime: `2026-01-01T00:00:0${version}.000000Z` } };
 }
 
@@ -26,6 +26,7 @@ class Cluster {
   readonly watcher = new FakeApi();
   /** Responds to a list of the speakers' Leases. */
   listLeases = async (): Promise<readonly Json[]> => [speakerLease(1)];
+  pools: readonly Json[] = [];
   /** The paths of all requests. */
   readonly paths: string[] = [];
   readonly api: KubeApi = {
@@ -33,6 +34,7 @@ class Cluster {
       this.paths.push(path);
       if (path === LEADER) return this.store.call({ verb, path, body, patch });
       if (path.endsWith("/selfsubjectaccessreviews")) return { status: { allowed: true } };
+      if (path.endsWith("/ippools")) return { metadata: { resourceVersion: "1" }, items: this.pools };
       return { metadata: { resourceVersion: "1" }, items: path === LEASES ? await this.listLeases() : [] };
     }),
     watch: (path, query, handlers) => this.watcher.watch(path, query, handlers),
@@ -137,6 +139,22 @@ test("a standby with the web UI keeps watching the Leases", async () => {
   cluster.start(true);
   await cluster.follow(10_000);
   expect([cluster.leaseLists, cluster.watchesLeases]).toEqual([1, true]);
+});
+
+test("a new leader lets no speaker leave the layer 2 group because its watch has missed renewals", async () => {
+  const cluster = new Cluster();
+  const spec = { addresses: ["10.0.0.0/28"], l2: { nodeSelector: { matchLabels: { edge: "true" } } } };
+  cluster.pools = [{ metadata: { name: "lan", uid: "p", resourceVersion: "1" }, spec }];
+  // These speakers are from before the group, so none may leave while one of them is running.
+  cluster.listLeases = async () => [speakerLease(1), speakerLease(1, "n2")];
+  const { hasWorked } = cluster.start(true);
+  await cluster.follow(30_000);
+  cluster.store.patch(LEADER, "merge", { spec: { holderIdentity: null } });
+  const annotated = () => new Set(cluster.paths.filter((path) => path.includes("berth-speaker-")));
+  await cluster.time.advance(9_000);
+  expect([hasWorked(), annotated()]).toEqual([true, new Set()]);
+  await cluster.time.advance(15_000);
+  expect(annotated()).toEqual(new Set([`${LEASES}/berth-speaker-n2`]));
 });
 
 test("a standby watches the Leases while markPodsNotReady is on, and checks nodes only once it has them", async () => {
