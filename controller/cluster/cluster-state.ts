@@ -79,6 +79,7 @@ export class ClusterState {
   load(): void {
     const { services, vips, nodes, leases, namespaces, enqueue } = this.#deps;
     this.pools = loadPools(this.#deps, this.pools);
+    this.#reservedSource.begin();
     this.allocations = loadAllocations(this.#deps, this.#reservedSource);
     for (const node of nodes.list()) this.#fingerprints.set(`node/${node.name}`, nodeFingerprint(node));
     for (const lease of leases.list())

@@ -43,6 +43,7 @@ export class ReservedAddressSource {
   readonly #caches: ReservedAddressCaches;
   #history = EMPTY_HISTORY;
   readonly #renewals: LeaseTracker;
+  #beganMs = Number.NEGATIVE_INFINITY;
   /** The nodes whose foreign hosts were included in the last `read`. */
   #reportingNodes: ReadonlySet<string> = new Set();
   /** The wall time at which the last `read`'s `unknownSubnets` may become outdated. */
@@ -54,6 +55,11 @@ export class ReservedAddressSource {
   constructor(caches: ReservedAddressCaches, renewals: LeaseTracker) {
     this.#renewals = renewals;
     this.#caches = caches;
+  }
+
+  /** Call it on becoming leader. Each Lease gets the full timeout, since an API server outage may have just ended. */
+  begin(): void {
+    this.#beganMs = this.#caches.clock.monotonicMs();
   }
 
   /** Records the Service's externalIPs and ClusterIPs. Returns the old and new addresses of each list that changed. */
@@ -146,7 +152,7 @@ export class ReservedAddressSource {
   /** An unconfirmed Lease counts and the timeout is long, because skipping a free address is safer than a conflict. */
   #isRecentlyRenewed(node: string): boolean {
     const now = this.#caches.clock.monotonicMs();
-    return this.#renewals.state(node, now, { timeout: "foreignHosts" }) !== "expired";
+    return this.#renewals.state(node, now, { timeout: "foreignHosts", sinceMs: this.#beganMs }) !== "expired";
   }
 }
 

@@ -264,6 +264,12 @@ export class ControllerProcess {
     this.#controller.end();
   }
 
+  /** Makes the controller the leader again, with the caches that it has kept. */
+  regainLeadership(): void {
+    this.leader = true;
+    this.#controller.begin();
+  }
+
   /** Crashes the process. Calls that were sent but not yet applied are dropped too. */
   die(): void {
     this.dead = true;

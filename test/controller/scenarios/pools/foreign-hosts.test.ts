@@ -62,6 +62,17 @@ describe("a foreign host inside a pool's range", () => {
     await cluster.settle();
     expect(cluster.addresses("web")).toEqual(["10.0.0.11"]);
   });
+
+  test("is still known to a controller that leads again after a long API server outage", async () => {
+    cluster.renew("n1", { "10.0.0.10": HOST });
+    await cluster.settle();
+    cluster.resign();
+    cluster.now += 300_000;
+    cluster.process.regainLeadership();
+    cluster.service("web");
+    await cluster.settle();
+    expect(cluster.addresses("web")).toEqual(["10.0.0.11"]);
+  });
 });
 
 describe("ignores reports that could wrongly exhaust a pool", () => {
