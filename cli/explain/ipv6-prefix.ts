@@ -7,9 +7,10 @@ import { hasSuffix, isInPrefix, isSuffix, withCurrentPrefix } from "../../contro
 import type { ActivePool } from "../../controller/ipam/pools/pools.ts";
 import { poolForSuffix } from "../../controller/ipam/rules/pool-rules.ts";
 import { requestedIps, requestedPoolsOf } from "../../controller/ipam/rules/requests.ts";
-import { findPrefixState, followsPrefix, formatSuffixes, waitsForPrefix } from "../../controller/view/ipv6-prefix.ts";
+import { findPrefixState, followsPrefix, formatSuffixes } from "../../controller/view/ipv6-prefix.ts";
 import { formatIp, type Ip } from "../../lib/address/ip.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
+import { reportsPrefixWait } from "../../lib/model/messages.ts";
 import type { Service } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Link } from "./explanation.ts";
@@ -25,7 +26,7 @@ export function servicePrefixLinks(
   const suffix = requestedIps(service).find(isSuffix);
   const suffixPool = own?.pool ?? (suffix && poolForSuffix(context, service, suffix, requestedPoolsOf(service))?.name);
   return context.allocations.allocator.pools.flatMap(({ name, dynamic }) => {
-    const isWaiting = waitsForPrefix(message, name);
+    const isWaiting = reportsPrefixWait(message, name);
     if (name !== suffixPool && !isWaiting) return [];
     const address = suffix && withCurrentPrefix(dynamic, suffix);
     const request = suffix && address ? [`the requested suffix ${formatIp(suffix)} is ${formatIp(address)}`] : [];

@@ -4,6 +4,7 @@
  */
 import { MARK_REASON } from "../../lib/model/dead-nodes.ts";
 import { asText, fields, items, type Json, type JsonObject } from "../../lib/model/decode.ts";
+import { formatPodMark } from "../../lib/model/messages.ts";
 import type { NodeStatus, PodRef } from "./objects.ts";
 
 /** `pod` is the whole object. Returns undefined if it needs no change. */
@@ -11,7 +12,7 @@ export type PodPatcher = (pod: Json, ref: PodRef, node: NodeStatus, wallMs: numb
 
 export const markPatch: PodPatcher = (pod, ref, node, wallMs) => {
   if (!isTrue(pod, "Ready")) return undefined;
-  return readyPatch(pod, ref, node, { status: "False", reason: MARK_REASON, message: markMessage(node) }, wallMs);
+  return readyPatch(pod, ref, node, { status: "False", reason: MARK_REASON, message: formatPodMark(node) }, wallMs);
 };
 
 /**
@@ -21,16 +22,11 @@ export const markPatch: PodPatcher = (pod, ref, node, wallMs) => {
  */
 export const undoPatch: PodPatcher = (pod, ref, node, wallMs) => {
   const { status, reason, message } = conditionOf(pod, "Ready");
-  const isOwnMark = status === "False" && reason === MARK_REASON && message === markMessage(node);
+  const isOwnMark = status === "False" && reason === MARK_REASON && message === formatPodMark(node);
   const gates = items(fields(fields(pod)["spec"])["readinessGates"]).map((gate) => fields(gate)["conditionType"]);
   if (!isOwnMark || !["ContainersReady", ...gates].every((type) => isTrue(pod, type))) return undefined;
   return readyPatch(pod, ref, node, { status: "True" }, wallMs);
 };
-
-/** The message stores the boot ID, so that any controller process can tell whether the node has rebooted since. */
-function markMessage({ name, bootId }: NodeStatus): string {
-  return `Berth found node ${name} unreachable (boot ID ${bootId})`;
-}
 
 /** Returns undefined if the pod has been replaced by another of the same name. */
 function readyPatch(pod: Json, { uid }: PodRef, node: NodeStatus, state: JsonObject, wallMs: number): Json | undefined {

@@ -9,6 +9,7 @@ import {
 } from "../../lib/model/conditions.ts";
 import { type JsonObject, sortedJson } from "../../lib/model/decode.ts";
 import { fieldsJson } from "../../lib/model/field.ts";
+import { formatLeaseMac } from "../../lib/model/messages.ts";
 import { DHCP_STATUS_FIELDS, LEASED_CONDITION, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { Allocations } from "../ipam/allocation/allocations.ts";
 import type { NodeDhcpReport } from "../ipam/allocation/dhcp-leases.ts";
@@ -64,7 +65,7 @@ function leasedCondition(
   allocations: Allocations,
 ): DesiredCondition | undefined {
   const type = LEASED_CONDITION;
-  const lease = `the lease of ${address} for MAC ${mac}`;
+  const lease = `the lease of ${address} for ${formatLeaseMac(mac)}`;
   if (report === undefined) {
     const message = `No speaker reports on ${lease}, or two report different addresses. Check that a speaker runs on a node that IPPool "${pool}" selects`;
     return { type, status: "Unknown", reason: "NoReport", message };
@@ -77,7 +78,10 @@ function leasedCondition(
   if (current !== undefined && leased !== undefined && leased.value !== current.value) {
     const cause = explainStay(allocations, { mac, pool }, current, leased);
     if (cause === undefined) return undefined;
-    return notLeased("OtherAddress", `The DHCP server leased ${formatIp(leased)} to MAC ${mac}, but ${cause}`);
+    return notLeased(
+      "OtherAddress",
+      `The DHCP server leased ${formatIp(leased)} to ${formatLeaseMac(mac)}, but ${cause}`,
+    );
   }
   const { state, detail = "no reason given" } = report;
   if (state === "Bound") return { type, status: "True", reason: state, message: `The DHCP server granted ${lease}` };

@@ -2,15 +2,15 @@
 
 import { announcementMode, selectsPeer, usesBgp, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
+import { parsePoolNotReady, reportsPrefixWait } from "../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { withoutPriorNote } from "../ipam/allocation/prior-status.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
 import { outsidePoolWarning, problemsReportedBySpeakers } from "../ipam/assignment/address-warnings.ts";
-import { poolNamedInMessage } from "../ipam/assignment/problems.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import { type DhcpCauses, describeLeaseWait, describeVipFault, type LeaseFault } from "./dhcp.ts";
-import { followsPrefix, waitsForPrefix } from "./ipv6-prefix.ts";
+import { followsPrefix } from "./ipv6-prefix.ts";
 import { addressProblem, type Problem, serviceProblem } from "./problems.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -130,10 +130,10 @@ export function diagnoseService(service: Service, classLess: boolean, causes: Cl
     if (reason === "Assigned") return undefined;
     const leaseWait = describeLeaseWait(message, causes.dhcp);
     if (leaseWait !== undefined) return diagnosis(reason, leaseCause(leaseWait, causes));
-    const invalidPool = reason === "PoolNotReady" ? poolNamedInMessage(message) : undefined;
+    const invalidPool = reason === "PoolNotReady" ? parsePoolNotReady(message) : undefined;
     // A pending Service with another reason has a second cause, which only its own message names.
     const prefixes = reason === "PoolNotReady" || condition.status === "True" ? [...causes.prefixes] : [];
-    const [, missingPrefix] = prefixes.find(([pool]) => waitsForPrefix(message, pool)) ?? [];
+    const [, missingPrefix] = prefixes.find(([pool]) => reportsPrefixWait(message, pool)) ?? [];
     return diagnosis(reason, missingPrefix ?? causes.pools.get(invalidPool ?? "") ?? message);
   }
   if (service.ingress.length > 0) return undefined;

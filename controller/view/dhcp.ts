@@ -1,6 +1,7 @@
 /** Describes the pools with `spec.dhcp` for the CLI and the web UI. The controller's conditions have the causes. */
 import { findCondition } from "../../lib/model/conditions.ts";
 import { parseDhcpRequests } from "../../lib/model/dhcp.ts";
+import { parseAssignedCauses, parseLeaseMacs, parseLeaseReason, withoutLeaseMac } from "../../lib/model/messages.ts";
 import type { Condition } from "../../lib/model/meta.ts";
 import { LEASED_CONDITION, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { vipsOfPool } from "../ipam/allocation/allocations.ts";
@@ -43,15 +44,6 @@ const NO_SERVER =
   "The DHCP server does not reply. Check that it is running, and that no switch drops the requests (DHCP snooping)";
 const NO_CLIENT = "No speaker renews the DHCP leases. Check spec.l2, and that the speakers are running and up to date";
 
-/**
- * How a Service's message starts, and the matching reason of the condition Leased. The Service's own reason does not
- * tell, because it is PartlyAssigned if the Service has an IPv6 address.
- */
-const WAIT_REASONS = [
-  ["No DHCP server has offered", "NoOffer"],
-  ["Waiting for a DHCP lease", "NoReport"],
-] as const;
-
 export function leaseRow({ dhcp, dhcpStatus }: VirtualIP): LeaseRow | undefined {
   if (dhcp === undefined) return undefined;
   const { leaseEnd: end = "", node = "", interface: name = "" } = dhcpStatus ?? {};
@@ -86,7 +78,7 @@ export function describeVipFault(vip: VirtualIP): LeaseFault | undefined {
   const leased = findLeaseFault(vip);
   if (leased === undefined) return undefined;
   const address = new RegExp(`\\b${vip.address.replaceAll(".", "\\.")}\\b`, "g");
-  const own = withoutMac(leased.message, vip.dhcp?.mac).replaceAll(address, "the address");
+  const own = withoutLeaseMac(leased.message, vip.dhcp?.mac ?? "").replaceAll(address, "the address");
   return { message: describePoolFault(vip.pool, leased.reason) ?? own, lacksClient: leased.reason === "NoReport" };
 }
 
@@ -95,14 +87,11 @@ export function describeVipFault(vip: VirtualIP): LeaseFault | undefined {
  * an existing lease has that too, because a server without a free address is also silent.
  */
 export function describeLeaseWait(message: string, { poolFaults, poolByMac }: DhcpCauses): LeaseFault | undefined {
-  const mac = message.match(/(?<=MAC )[0-9a-f:]{17}/g)?.find((text) => poolByMac.has(text));
+  const mac = parseLeaseMacs(message).find((text) => poolByMac.has(text));
   if (mac === undefined) return undefined;
-  // Leave out the addresses that the Service has, and an IP family that only waits for this one.
-  const causes = withoutMac(message, mac)
-    .split("; ")
-    .filter((part) => !/^\S+ from IPPool |RequireDualStack\)$/.test(part));
+  const causes = parseAssignedCauses(withoutLeaseMac(message, mac));
   const own = causes.join("; ");
-  const [, reason = ""] = (causes.length === 1 && WAIT_REASONS.find(([start]) => own.startsWith(start))) || [];
+  const reason = (causes.length === 1 && parseLeaseReason(own)) || "";
   const shared = describePoolFault(poolByMac.get(mac) ?? "", reason);
   return { message: shared && poolFaults.has(shared) ? shared : own, lacksClient: reason === "NoReport" };
 }
@@ -112,8 +101,4 @@ export function describePoolFault(pool: string, reason: string): string | undefi
   const cause = ["NoReply", "Expired", "NoOffer"].includes(reason) ? NO_SERVER : reason === "NoReport" && NO_CLIENT;
   if (!cause) return undefined;
   return `IPPool ${pool}: ${cause}. Services keep their addresses, but other hosts may get them once the leases expire`;
-}
-
-function withoutMac(message: string, mac: string | undefined): string {
-  return message.replaceAll(`MAC ${mac}`, "the Service's MAC");
 }

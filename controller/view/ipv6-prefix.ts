@@ -5,7 +5,7 @@ import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { poolOf } from "../ipam/allocation/allocator.ts";
 import { ipOfVipName } from "../ipam/allocation/vips.ts";
 import type { PlanContext } from "../ipam/context.ts";
-import { hasSuffix, isInPrefix, NO_PREFIX_TEXT, PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
+import { hasSuffix, isInPrefix, PREFIX_CONDITION } from "../ipam/pools/dynamic-ipv6.ts";
 
 export interface PrefixState {
   readonly isAdvertised: boolean;
@@ -38,9 +38,4 @@ export function followsPrefix({ allocations, pools }: PlanContext, vip: VirtualI
   const ip = dynamic && ipOfVipName(vip.meta.name);
   if (ip === undefined || !hasSuffix(dynamic, ip)) return false;
   return isInPrefix(dynamic, ip) || poolOf(allocations.allocator, ip) === undefined;
-}
-
-/** Whether the message of a Service's condition says that it waits for this pool's first prefix. */
-export function waitsForPrefix(message: string, poolName: string): boolean {
-  return message.includes(`IPPool "${poolName}" ${NO_PREFIX_TEXT}`);
 }

@@ -1,4 +1,6 @@
 /** Groups what is wrong in the cluster by cause, for `kubectl berth status`, `doctor` and the web UI. */
+
+import { parseUnreachable } from "../../lib/model/messages.ts";
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 export interface Problem {
@@ -24,12 +26,11 @@ export function serviceProblem(service: string, message: string): Problem {
 
 /** Takes the address out of the message, so that addresses with the same cause get equal messages. */
 export function addressProblem({ address, services }: VirtualIP, message: string): Problem {
-  const prefix = `${address}: `;
   // Only the first mention is replaced, because a later one may be part of a command.
   const mention = new RegExp(`(?<= |^)${address.replaceAll(".", "\\.")}(?=[.:,]?(?: |$))`);
-  const general = message.startsWith(prefix)
-    ? message.slice(prefix.length)
-    : message.replace(mention, (_, offset) => (offset === 0 ? "The address" : "the address"));
+  const general =
+    parseUnreachable(message, address) ??
+    message.replace(mention, (_, offset) => (offset === 0 ? "The address" : "the address"));
   return { message: general, affected: [{ address, services: usedByText(services) }] };
 }
 

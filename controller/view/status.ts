@@ -4,6 +4,7 @@ import type { Family } from "../../lib/address/ip.ts";
 import { type AnnouncementMode, announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition } from "../../lib/model/conditions.ts";
 import { findSpecWarnings, type IPPool } from "../../lib/model/ip-pool.ts";
+import { expandNoPrefix } from "../../lib/model/messages.ts";
 import {
   AGENT_NOT_READY_TAINT,
   isAgentNotReady,
@@ -18,7 +19,6 @@ import { joinWithLimit } from "../../lib/model/text.ts";
 import { usedByText, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { findPoolSpace } from "../ipam/allocation/allocator.ts";
 import type { PlanContext } from "../ipam/context.ts";
-import { NO_PREFIX_TEXT } from "../ipam/pools/dynamic-ipv6.ts";
 import { size } from "../ipam/pools/interval-set.ts";
 import { type ClusterCauses, diagnoseAddress, diagnoseService, mayManageClassLess } from "./addresses.ts";
 import {
@@ -231,17 +231,16 @@ function findClusterCauses(
 
 function findPoolCauses({ pools, context }: ClusterView): Pick<ClusterCauses, "pools" | "prefixes"> {
   const causes = { pools: new Map<string, string>(), prefixes: new Map<string, string>() };
-  // Before a pool's first prefix, Ready only refers to the condition that has the cause. The two then make one line.
-  const reference = `spec.dynamicIPv6 ${NO_PREFIX_TEXT}`;
   for (const { meta, conditions } of pools) {
     const line = (message: string): string => `IPPool ${meta.name}: ${message}`;
     const ready = findCondition(conditions, "Ready");
     const prefix = findPrefixState(context, meta.name);
     if (ready?.status === "False") causes.pools.set(meta.name, line(ready.message));
     if (prefix === undefined || prefix.isAdvertised) continue;
-    const merged = ready?.message.includes(reference) && line(ready.message.replace(reference, () => prefix.message));
-    if (merged) causes.pools.set(meta.name, merged);
-    causes.prefixes.set(meta.name, merged || line(prefix.message));
+    // Before a pool's first prefix, Ready only refers to the condition that has the cause. The two then make one line.
+    const merged = expandNoPrefix(ready?.message ?? "", prefix.message);
+    if (merged !== undefined) causes.pools.set(meta.name, line(merged));
+    causes.prefixes.set(meta.name, line(merged ?? prefix.message));
   }
   return causes;
 }

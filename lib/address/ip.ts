@@ -141,3 +141,11 @@ function indefiniteArticle(word: string): string {
 function quote(text: string): string {
   return JSON.stringify(text);
 }
+
+/** Parses the texts and keeps the addresses that a Service can have. */
+export function parseUsableIps(texts: readonly string[]): readonly Ip[] {
+  return texts.flatMap((text) => {
+    const ip = parseIp(text);
+    return ip.ok && checkUsable(ip.value).ok ? [ip.value] : [];
+  });
+}

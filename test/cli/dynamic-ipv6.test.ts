@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from "@jest/globals";
 import { renderStatus } from "../../cli/output/status.ts";
-import { NO_PREFIX_TEXT } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { buildStatus } from "../../controller/view/status.ts";
 import { buildPageState } from "../../controller/web-ui/page-state.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
+import { formatPrefixWait, NO_PREFIX_MESSAGE } from "../../lib/model/messages.ts";
 import { controller, pool, service, slice, speaker, vip } from "../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, observe } from "./fixtures.ts";
 import { doctor, explain, status } from "./reports.ts";
@@ -14,7 +14,7 @@ const PREFIX = "2001:db8:a::/64";
 const ADDRESS = "2001:db8:a::1:53";
 const CAUSE = "No router advertises an IPv6 prefix";
 const CAUSE_LINE = `IPPool lan: ${CAUSE}`;
-const WAITING = `IPPool "lan" ${NO_PREFIX_TEXT}`;
+const WAITING = formatPrefixWait("lan");
 
 const ADVERTISED = {
   type: "IPv6Prefix",
@@ -27,7 +27,7 @@ const NOT_READY = {
   type: "Ready",
   status: "False",
   reason: "NoIPv6Prefix",
-  message: `spec.dynamicIPv6 ${NO_PREFIX_TEXT}`,
+  message: NO_PREFIX_MESSAGE,
 };
 
 function dynamicPool(status: Json, addresses = ["10.0.0.10-10.0.0.11"], name = "lan"): Json {

@@ -9,22 +9,10 @@
  */
 import type { Ip } from "../../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition } from "../../../lib/model/conditions.ts";
+import { formatPriorNote, parsePriorNote, stripPriorNote } from "../../../lib/model/messages.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Ingress, Service } from "../../../lib/model/service.ts";
-import { byteLength, MESSAGE_MAX_BYTES } from "../../../lib/model/text.ts";
 import { ASSIGNED_CONDITION, listedIps, prependPublishedIps, publishedIps } from "./published.ts";
-
-/**
- * A Service can have many prior entries, since the load balancer of k3s writes an address of every node to the status.
- * If the note would exceed this size, it says "many" instead. Berth then removes no entry, because it cannot
- * distinguish prior entries from later ones.
- */
-const MAX_NOTE_BYTES = 2_048;
-/** The space left for the text that explains why the Service has no address, so that the note after it always fits. */
-export const MAX_PROBLEM_BYTES = MESSAGE_MAX_BYTES - MAX_NOTE_BYTES;
-const MANY = "many";
-/** Matches what `formatNote` appends to the message. */
-const NOTE_PATTERN = / \(before: ([^()]+)\)$/;
 
 /** The status entries that predate Berth's condition, or all entries if there is no condition yet. */
 export function priorEntries(service: Service): readonly Ingress[] {
@@ -33,11 +21,9 @@ export function priorEntries(service: Service): readonly Ingress[] {
   // True means that Berth has replaced all prior entries with its own addresses. Berth always lists those addresses in
   // the condition's message. If the message lists none, it has been edited, and the condition is ignored.
   if (condition.status === "True") return publishedIps(service).length === 0 ? service.ingress : [];
-  const noted = NOTE_PATTERN.exec(condition.message)?.[1];
-  if (noted === undefined) return [];
-  if (noted === MANY) return service.ingress;
-  const notedNames = noted.split(", ");
-  return service.ingress.filter((entry) => notedNames.includes(ipOrHostname(entry)));
+  const noted = parsePriorNote(condition.message);
+  // Without the names, Berth cannot distinguish prior entries from later ones, so it removes none.
+  return noted === "many" ? service.ingress : service.ingress.filter((entry) => noted.includes(ipOrHostname(entry)));
 }
 
 /** The IP addresses among the prior entries. */
@@ -59,24 +45,14 @@ export function publishedAndPriorIps(service: Service): readonly Ip[] {
  */
 export function withPriorNote(condition: DesiredCondition, keptEntries: readonly Ingress[]): DesiredCondition {
   if (keptEntries.length === 0) return condition;
-  const note = formatNote(keptEntries.map(ipOrHostname).join(", "));
-  return {
-    ...condition,
-    message: `${condition.message}${byteLength(note) > MAX_NOTE_BYTES ? formatNote(MANY) : note}`,
-  };
+  return { ...condition, message: `${condition.message}${formatPriorNote(keptEntries.map(ipOrHostname))}` };
 }
 
 /** The conditions with the note removed, for display and comparison. */
 export function withoutPriorNote(conditions: readonly Condition[]): readonly Condition[] {
   return conditions.map((condition) =>
-    condition.type === ASSIGNED_CONDITION
-      ? { ...condition, message: condition.message.replace(NOTE_PATTERN, "") }
-      : condition,
+    condition.type === ASSIGNED_CONDITION ? { ...condition, message: stripPriorNote(condition.message) } : condition,
   );
-}
-
-function formatNote(names: string): string {
-  return ` (before: ${names})`;
 }
 
 function ipOrHostname({ ip, hostname }: Ingress): string {

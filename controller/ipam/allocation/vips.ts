@@ -2,6 +2,7 @@
 
 import { type Family, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { findCondition } from "../../../lib/model/conditions.ts";
+import { parseForeignHost } from "../../../lib/model/messages.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -36,8 +37,7 @@ export function reportedForeignMac(vip: VirtualIP): string | undefined {
   const condition = findCondition(vip.conditions, "Conflict");
   // A conflict with one of the cluster's own nodes has a different reason (AnsweredByKernel) and does not count here.
   if (condition?.status !== "True" || condition.reason !== "ForeignHost") return undefined;
-  // The speakers' messages begin with the MAC.
-  return /^[0-9a-f]{2}(:[0-9a-f]{2}){5}/.exec(condition.message)?.[0] ?? "unknown";
+  return parseForeignHost(condition.message) ?? "unknown";
 }
 
 /**

@@ -22,6 +22,7 @@
 import { type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { withoutAggregates } from "../../../lib/model/bgp/rules.ts";
 import { inheritedSettings } from "../../../lib/model/ip-pool.ts";
+import type { PublishedAddress } from "../../../lib/model/messages.ts";
 import type { L2Rules } from "../../../lib/model/selector.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
@@ -29,12 +30,7 @@ import { claimsOn, ownerOf, type StatusClaim, vipsOfService } from "../allocatio
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import type { LeaseNeed } from "../allocation/dhcp-leases.ts";
 import { priorIps } from "../allocation/prior-status.ts";
-import {
-  findPublishedAddress,
-  isRenumberPending,
-  type PublishedAddress,
-  publishedAddresses,
-} from "../allocation/published.ts";
+import { findPublishedAddress, isRenumberPending, publishedAddresses } from "../allocation/published.ts";
 import { findSuccessor } from "../allocation/successors.ts";
 import type { PlanContext } from "../context.ts";
 import { findReservedAddress } from "../pools/pools.ts";

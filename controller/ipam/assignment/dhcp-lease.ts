@@ -6,6 +6,7 @@
  * change of IPv6 prefix. If a Service's MAC changes, it keeps the old lease until the new one is bound.
  */
 import { formatIp, type Ip, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
+import { formatLeaseMac, formatLeaseWait, formatNoOffer } from "../../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { type Allocations, claimsOn, ownerOf } from "../allocation/allocations.ts";
 import { type LeaseNeed, listLeases } from "../allocation/dhcp-leases.ts";
@@ -115,7 +116,7 @@ export function allocateLease(
   const ip = boundAddress(allocations, mac);
   const reason = ip && declineReason(allocations, need, ip);
   if (ip !== undefined && reason !== undefined) {
-    const message = `The DHCP server leased ${formatIp(ip)} to MAC ${mac}, but that address is ${reason}. Berth declines it and asks for another`;
+    const message = `The DHCP server leased ${formatIp(ip)} to ${formatLeaseMac(mac)}, but that address is ${reason}. Berth declines it and asks for another`;
     return { need, problem: { reason: "LeaseRefused", message } };
   }
   const address = ip && takeAddress(context, service, pool, mac, ip);
@@ -150,16 +151,13 @@ function takeAddress(
 
 function explainWait({ dhcp }: Allocations, { mac, pool }: LeaseNeed): Problem {
   const report = dhcp.reports.get(mac);
-  if (report === undefined || report.state === "Bound") {
-    const message = `Waiting for a DHCP lease for MAC ${mac}. If this lasts, no speaker runs the DHCP client: check that a node that IPPool "${pool}" selects has an up-to-date speaker, and a default route or an interface in spec.l2.interfaces`;
-    return { reason: "WaitingForLease", message };
-  }
-  const client = `MAC ${mac} on interface ${report.interface} of node ${report.node}`;
+  if (report === undefined || report.state === "Bound")
+    return { reason: "WaitingForLease", message: formatLeaseWait(mac, pool) };
+  const client = `${formatLeaseMac(mac)} on interface ${report.interface} of node ${report.node}`;
   if (report.state === "Refused") {
     // The server's text must not end the message, where it could pass for the note about prior addresses.
     const message = `No DHCP lease for ${client}: ${report.detail ?? "it was refused"}. Check the server's log`;
     return { reason: "LeaseRefused", message };
   }
-  const message = `No DHCP server has offered an address to ${client}. Check that the server runs and has free addresses, and that DHCP snooping on the switch does not verify MAC addresses`;
-  return { reason: "NoDHCPOffer", message };
+  return { reason: "NoDHCPOffer", message: formatNoOffer(client) };
 }

@@ -3,11 +3,11 @@
  * dual-stack Service's addresses change together, unless `berth.dev/renumber` names one family.
  */
 import { type Family, formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
+import { formatOtherFamilyMissing, formatRenumberPending } from "../../../lib/model/messages.ts";
 import type { Service } from "../../../lib/model/service.ts";
 import { ownerOf } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
 import { publishedAndPriorIps } from "../allocation/prior-status.ts";
-import { formatRenumberPending } from "../allocation/published.ts";
 import { ipOfVipName } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
 import type { DecidedAllocation } from "../rules/pool-rules.ts";
@@ -252,7 +252,7 @@ function mustWithholdAll(service: Service, decisions: readonly FamilyDecision[])
 function withholdAll(decisions: readonly FamilyDecision[]): readonly FamilyDecision[] {
   return decisions.map(({ family, problem, ...rest }) => {
     if (rest.type === "none" || problem !== undefined) return { type: "none", family, problem };
-    const message = `IPv${family} address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack)`;
+    const message = formatOtherFamilyMissing(family);
     return { type: "none", family, problem: { reason: "OtherFamilyMissing", message } };
   });
 }

@@ -7,6 +7,7 @@
 
 import { formatIp, type Ip, parseIp, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import { formatAssignedMessage, MAX_PROBLEM_BYTES } from "../../../lib/model/messages.ts";
 import { SERVICE_FINALIZER } from "../../../lib/model/meta.ts";
 import { type Ingress, type Service, serviceKey } from "../../../lib/model/service.ts";
 import { truncateToBytes } from "../../../lib/model/text.ts";
@@ -14,14 +15,8 @@ import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { ok, type Result } from "../../../lib/runtime/result.ts";
 import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
-import {
-  MAX_PROBLEM_BYTES,
-  priorEntries,
-  priorIps,
-  withoutPriorNote,
-  withPriorNote,
-} from "../allocation/prior-status.ts";
-import { ASSIGNED_CONDITION, formatAssignedMessage, isPublished, publishedIps } from "../allocation/published.ts";
+import { priorEntries, priorIps, withoutPriorNote, withPriorNote } from "../allocation/prior-status.ts";
+import { ASSIGNED_CONDITION, isPublished, publishedIps } from "../allocation/published.ts";
 import type { PlanContext } from "../context.ts";
 import { POOL_SETTLE_MS } from "../pools/pool-settling.ts";
 import { resolvePool } from "../rules/pool-source.ts";

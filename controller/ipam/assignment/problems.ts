@@ -1,6 +1,7 @@
 /** Explains why a Service has no address, in messages that the user can act on. */
 
 import { type Family, formatIp, type Ip, virtualIpName } from "../../../lib/address/ip.ts";
+import { formatPoolNotReady, formatPrefixWait } from "../../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -10,7 +11,7 @@ import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { expandRequests } from "../allocation/successors.ts";
 import { formatServices, isBeingReleased } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
-import { isSuffix, lacksPrefix, NO_PREFIX_TEXT, suffixOf, withCurrentPrefix } from "../pools/dynamic-ipv6.ts";
+import { isSuffix, lacksPrefix, suffixOf, withCurrentPrefix } from "../pools/dynamic-ipv6.ts";
 import { overlap, runs } from "../pools/interval-set.ts";
 import { describeAnycastAddress, isSubnetRouterAnycast, type PoolConfig } from "../pools/pool-config.ts";
 import { type ActivePool, findReservedAddress, type PoolEntry } from "../pools/pools.ts";
@@ -332,19 +333,11 @@ function poolNotFoundMessage(service: Service, name: string): string {
 }
 
 function noPrefixProblem({ name }: ActivePool): Problem {
-  return { reason: "PoolNotReady", message: `IPPool "${name}" ${NO_PREFIX_TEXT}` };
+  return { reason: "PoolNotReady", message: formatPrefixWait(name) };
 }
 
 function poolNotReadyProblem(name: string, entry: PoolEntry): Problem {
-  return { reason: "PoolNotReady", message: `IPPool "${name}" ${describeInvalidPool(entry)}` };
-}
-
-/**
- * The pool that a PoolNotReady condition's message begins with. A condition has no other place for the name, and the
- * current pools may differ from those that the controller saw.
- */
-export function poolNamedInMessage(message: string): string | undefined {
-  return /^IPPool "([^"]+)"/.exec(message)?.[1];
+  return { reason: "PoolNotReady", message: formatPoolNotReady(name, describeInvalidPool(entry)) };
 }
 
 /** Describes why a pool without a valid spec is unusable. The text completes the sentence "NAME …". */

@@ -11,8 +11,6 @@ import { fail, ok, type Result } from "../../../lib/runtime/result.ts";
 
 /** The pool condition that says whether the prefix is still advertised, and otherwise why there is no successor. */
 export const PREFIX_CONDITION = "IPv6Prefix";
-/** Completes the sentence "POOL …". */
-export const NO_PREFIX_TEXT = `has no IPv6 prefix yet (see the pool's ${PREFIX_CONDITION} condition)`;
 
 const SUFFIX_MASK = (1n << 64n) - 1n;
 

@@ -3,8 +3,9 @@ import { type Family, formatIp, type Ip } from "../../../lib/address/ip.ts";
 import { checkUsableRange, formatRange, type IpRange, rangesOverlap } from "../../../lib/address/range.ts";
 import { parseRanges } from "../../../lib/address/user-input.ts";
 import { type DhcpSpec, type IPPoolSpec, type PoolSettings, poolSettings } from "../../../lib/model/ip-pool.ts";
+import { NO_PREFIX_MESSAGE } from "../../../lib/model/messages.ts";
 import { checkRoutes } from "./bgp-routes.ts";
-import { type DynamicIPv6, expandRanges, lacksPrefix, NO_PREFIX_TEXT, parseDynamicIPv6 } from "./dynamic-ipv6.ts";
+import { type DynamicIPv6, expandRanges, lacksPrefix, parseDynamicIPv6 } from "./dynamic-ipv6.ts";
 import { addAll, type IntervalSet, type Run, removeAll, runs, size } from "./interval-set.ts";
 
 /** A set of addresses for each IP family. */
@@ -138,7 +139,7 @@ export function compilePool(name: string, pool: IPPoolSpec, ipv6Prefix?: string)
   const allocatable = { 4: removeAll(afterExclusions[4], buggy), 6: withoutAnycastAddresses(afterExclusions[6]) };
   const isEmpty = size(allocatable[4]) + size(allocatable[6]) === 0n;
   if (isEmpty && !lacksPrefix(dynamic) && pool.dhcp === undefined) problems.push(...emptyPoolProblems(afterExclusions));
-  if (lacksPrefix(dynamic)) problems.push({ reason: "NoIPv6Prefix", message: `spec.dynamicIPv6 ${NO_PREFIX_TEXT}` });
+  if (lacksPrefix(dynamic)) problems.push({ reason: "NoIPv6Prefix", message: NO_PREFIX_MESSAGE });
   return {
     config: {
       name,

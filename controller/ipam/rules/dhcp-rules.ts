@@ -2,6 +2,7 @@
 import { checkUsable, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { rangeContains } from "../../../lib/address/range.ts";
 import { DHCP_LEASES_MAX } from "../../../lib/model/dhcp.ts";
+import { formatPoolNotReady } from "../../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { type Allocations, claimsOn, ownerOf } from "../allocation/allocations.ts";
 import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
@@ -43,8 +44,8 @@ export function leaseRuleProblem(
   if (refused !== undefined) return refused;
   const mac = macOfService(context, pool, service.meta);
   if (mac === undefined) {
-    const message = `IPPool "${pool.name}" cannot derive MACs, because the namespace kube-system was not found. Set its spec.dhcp.clusterName`;
-    return { reason: "PoolNotReady", message };
+    const cause = "cannot derive MACs, because the namespace kube-system was not found. Set its spec.dhcp.clusterName";
+    return { reason: "PoolNotReady", message: formatPoolNotReady(pool.name, cause) };
   }
   const leases = listLeases(context.allocations);
   // The Service shares that address, which the rules for sharing decide.

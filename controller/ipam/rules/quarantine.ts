@@ -6,6 +6,7 @@
  */
 
 import type { Family, Ip } from "../../../lib/address/ip.ts";
+import { formatLeaseMac } from "../../../lib/model/messages.ts";
 import type { Quarantine, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { type Backoff, backoffMs } from "../../../lib/rate/backoff.ts";
 import { type Allocations, hasUnansweredProbe } from "../allocation/allocations.ts";
@@ -114,7 +115,7 @@ export function describeConflict(decision: ConflictDecision | undefined, vip: Vi
 function howToRenumber({ dhcp }: VirtualIP): string {
   return dhcp === undefined
     ? "annotate the Service with berth.dev/renumber"
-    : `reserve another address for MAC ${dhcp.mac} on the DHCP server`;
+    : `reserve another address for ${formatLeaseMac(dhcp.mac)} on the DHCP server`;
 }
 
 /** The first quarantine lasts ten minutes and each further one twice as long, up to a day. */

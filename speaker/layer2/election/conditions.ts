@@ -3,6 +3,7 @@
  */
 
 import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import { formatForeignHost, formatUnreachable } from "../../../lib/model/messages.ts";
 import { reversePathDropMessage } from "../../host/reverse-path.ts";
 import type { ExcludedNode } from "../candidates/order.ts";
 import { arpProxyMessage } from "../candidates/proxy-arp.ts";
@@ -104,8 +105,7 @@ function conflictCondition(context: ElectionContext): DesiredCondition | undefin
   const hasProbed = state.announcing !== undefined || state.foreignHostCheck?.lastProbedMs !== undefined;
   if (!hasProbed && (!hasNoHolder(state) || ownRankForUnheldAddress(context) !== 0)) return undefined;
   if (state.foreignHost !== undefined) {
-    const suffix = state.announcing === undefined ? "" : " as well";
-    const message = `${state.foreignHost.mac}, a host outside the cluster, replies for ${state.address}${suffix}. Change that host's address`;
+    const message = formatForeignHost(state.foreignHost.mac, state.address, state.announcing !== undefined);
     return { type: "Conflict", status: "True", reason: "ForeignHost", message };
   }
   const kernelReplyingNodes = context.placement.kernelAnsweringNodes ?? [];
@@ -131,8 +131,8 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
     (usable) => usable.interface === announcing.interface,
   )?.reversePathDrop;
   if (droppedSources !== undefined) {
-    const message = `${address}: ${reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface })}`;
-    return { type, status: "True", reason: "ReversePathFilter", message };
+    const cause = reversePathDropMessage(droppedSources, { node: context.view.node, interface: announcing.interface });
+    return { type, status: "True", reason: "ReversePathFilter", message: formatUnreachable(address, cause) };
   }
   // Proxy ARP is not reported as Conflict. That condition would stop all candidates but the first from taking the
   // address when it has no holder.
@@ -141,7 +141,7 @@ function unreachableCondition(context: ElectionContext): DesiredCondition | unde
       type,
       status: "True",
       reason: "NodeProxyARP",
-      message: `${address}: ${arpProxyMessage(context.placement.arpProxy)}`,
+      message: formatUnreachable(address, arpProxyMessage(context.placement.arpProxy)),
     };
   if (findCondition(conditions, type)?.status !== "True") return undefined;
   return {

@@ -1,11 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
-import {
-  claimedIps,
-  formatAssignedMessage,
-  publishedAddresses,
-  publishedIps,
-} from "../../../../controller/ipam/allocation/published.ts";
+import { claimedIps, publishedAddresses, publishedIps } from "../../../../controller/ipam/allocation/published.ts";
 import { formatIp } from "../../../../lib/address/ip.ts";
+import { formatAssignedMessage } from "../../../../lib/model/messages.ts";
 import { ip } from "../../../lib/address/text.ts";
 import { assigned, serviceOf } from "../../../objects.ts";
 
