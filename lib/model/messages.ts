@@ -107,10 +107,10 @@ export function formatPoolNotReady(pool: string, cause: string): string {
 
 /**
  * The pool that the message begins with. A condition has no other place for the name, and the current pools may differ
- * from those that the controller saw.
+ * from those that the controller saw. Commit 462cd09 and earlier wrote "the IPPool NAME", without quotes.
  */
 export function parsePoolNotReady(message: string): string | undefined {
-  return /^IPPool "([^"]+)"/.exec(message)?.[1];
+  return /^(?:the )?IPPool "?([^" ]+)/.exec(message)?.[1];
 }
 
 const NO_PREFIX = "has no IPv6 prefix yet (see the pool's IPv6Prefix condition)";

@@ -124,6 +124,10 @@ describe("pending Services", () => {
       "IPPool lan: swap",
       { ippools: [invalidPool], services: pending("PoolNotReady", 'IPPool "lan" cannot be used: swap them') },
     ],
+    [
+      "IPPool lan: swap the two",
+      { ippools: [invalidPool], services: pending("PoolNotReady", "the IPPool lan cannot be used: swap them") },
+    ],
   ])("are listed under their cause: %s", async (cause, changes) => {
     expect(outline(await statusOf(changes))).toEqual([[expect.stringContaining(cause), "default/a", "default/b"]]);
   });

@@ -72,6 +72,7 @@ describe("the note about prior addresses", () => {
 
 describe("a pool that is not ready", () => {
   test.each([
+    ["2b0f25c, 462cd09", "the IPPool lan.v2 cannot be used: its addresses cannot be read"],
     ["9f796b75, 4931c780", 'IPPool "lan.v2" cannot be used: spec.addresses is invalid'],
     ["4931c780", `IPPool "lan.v2" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`],
     [
