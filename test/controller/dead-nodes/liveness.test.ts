@@ -22,3 +22,12 @@ test.each([
 test("a node without a kubelet Lease is not suspected", () => {
   expect(new NodeLiveness(seenAt(0), seenAt(undefined)).suspicion("n1", 60_000)).toBeUndefined();
 });
+
+test("a report counts until its Lease expires, even if the Lease was seen only once", () => {
+  const liveness = new NodeLiveness(seenAt(0), seenAt(undefined));
+  liveness.setReport("n1", ["n2"]);
+  liveness.expireReports(9_999);
+  expect(liveness.suspicion("n2", 9_999)).toBe("reported");
+  liveness.expireReports(10_000);
+  expect(liveness.suspicion("n2", 10_000)).toBeUndefined();
+});

@@ -122,6 +122,15 @@ describe("Services keep their addresses", () => {
     expect(cluster.prefix()).toBe(A);
   });
 
+  test("with its condition, while a restarted controller has yet to see a renewal", async () => {
+    const cluster = await servedCluster();
+    const condition = cluster.prefixCondition();
+    cluster.alive.clear();
+    cluster.restart();
+    await cluster.settle(5_000);
+    expect([cluster.prefix(), cluster.prefixCondition()]).toEqual([A, condition]);
+  });
+
   test("when a restarted controller finds an earlier prefix in the Leases of nodes that are off", async () => {
     const cluster = await servedCluster();
     for (const node of ["n2", "n3"]) cluster.alive.delete(node);
