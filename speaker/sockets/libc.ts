@@ -114,7 +114,7 @@ export function checkSyscall(call: string, result: number): number {
  * Calls `onReadable` from the event loop once the descriptor has data or an error, and then not again until `resume`.
  * Call `close` before closing the descriptor.
  */
-export function watchReadable(fd: number, onReadable: () => void): { resume(): void; close(): void } {
+export function pollReadable(fd: number, onReadable: () => void): { resume(): void; close(): void } {
   const onEvent = (): void => {
     handle.stop();
     onReadable();

@@ -23,7 +23,7 @@ export class Poller {
   }
 
   /** Sets the descriptors to poll, in addition to the eventfd. None of them counts as ready until the next `wait`. */
-  watch(fds: readonly number[]): void {
+  setFds(fds: readonly number[]): void {
     const all = [this.wakeFd, ...fds];
     this.#pollfds = new Uint8Array(new ArrayBuffer(POLLFD_BYTES * all.length));
     this.#view = new DataView(this.#pollfds.buffer);

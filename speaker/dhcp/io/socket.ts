@@ -1,7 +1,7 @@
 /** The DHCP client's packet socket. It binds no UDP port, so the node's own DHCP client is not affected. */
 import { ETHER_TYPE_IPV4 } from "../../sockets/ethernet.ts";
 import { BATCH_FRAMES } from "../../sockets/frame-batch.ts";
-import { libc, MSG_DONTWAIT, watchReadable } from "../../sockets/libc.ts";
+import { libc, MSG_DONTWAIT, pollReadable } from "../../sockets/libc.ts";
 import type { Link } from "../../sockets/link.ts";
 import { PacketSocket } from "../../sockets/packet-socket.ts";
 import {
@@ -28,7 +28,7 @@ export function openDhcpSocket({ index, mac }: Link, onReply: (reply: ServerMess
   const buffer = new Uint8Array(FRAME_MAX_BYTES);
   let timer: NodeJS.Timeout | undefined;
   const read = (): void => {
-    timer = setTimeout(watcher.resume, READ_PAUSE_MS);
+    timer = setTimeout(poll.resume, READ_PAUSE_MS);
     for (let count = 0; count < BATCH_FRAMES && timer !== undefined; count++) {
       const length = libc.recv(socket.fd, buffer, buffer.length, MSG_DONTWAIT);
       if (length < 0) return;
@@ -36,7 +36,7 @@ export function openDhcpSocket({ index, mac }: Link, onReply: (reply: ServerMess
       if (reply !== undefined) onReply(reply);
     }
   };
-  const watcher = watchReadable(socket.fd, read);
+  const poll = pollReadable(socket.fd, read);
   return {
     send: (message) => {
       const frame = encodeFrame(message, mac);
@@ -45,7 +45,7 @@ export function openDhcpSocket({ index, mac }: Link, onReply: (reply: ServerMess
     close: () => {
       clearTimeout(timer);
       timer = undefined;
-      watcher.close();
+      poll.close();
       socket.close();
     },
   };

@@ -1,5 +1,5 @@
 /**
- * A burst probes one target every 10 ms, until it replies or sixteen probes in a row are lost. A watcher broadcasts the
+ * A burst probes one target every 10 ms, until it replies or sixteen probes in a row are lost. A monitor broadcasts the
  * fifth probe as the alarm. A burst also probes the target's node address, and the witnesses.
  */
 import {
@@ -94,14 +94,14 @@ export function advanceBurst(context: TargetContext, before: Burst): void {
 }
 
 /**
- * Whether this node may broadcast probes for the target. Only its three watchers may.
+ * Whether this node may broadcast probes for the target. Only its three monitors may.
  *
  * Unicast probes are lost if a switch has learned the target's MAC on the wrong port. A broadcast still reaches the
- * target, and the switch relearns the port from the reply. The watchers' broadcasts are enough for that. If every node
+ * target, and the switch relearns the port from the reply. The monitors' broadcasts are enough for that. If every node
  * broadcast four probes of its burst, one failure among 300 nodes would send each node 1,200 broadcasts in a second.
  */
 function mayBroadcast(target: Target): boolean {
-  return target.plan.watched;
+  return target.plan.monitored;
 }
 
 /**
@@ -120,7 +120,7 @@ function isDeclaredFailed(target: Target, address: string): boolean {
 }
 
 /**
- * Probes the witnesses. Four times per burst, also probes the target's node address. A watcher broadcasts the fourth of
+ * Probes the witnesses. Four times per burst, also probes the target's node address. A monitor broadcasts the fourth of
  * those probes.
  */
 function probeNodeAndWitnesses(context: TargetContext, before: Burst, unansweredProbes: number): Burst {

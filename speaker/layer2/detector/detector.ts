@@ -2,11 +2,11 @@
  * The failure detector, a pure state machine that runs in the worker. Each step takes one input and returns effects:
  * probes to send and reports for the main thread. Times are monotonic milliseconds. This folder uses these terms:
  *
- * - Targets are the peers and the gateway, which are probed with ARP and NDP. The main thread lists them in the watch
+ * - Targets are the peers and the gateway, which are probed with ARP and NDP. The main thread lists them in the probe
  *   plan, where the gateway's `node` is "".
  * - A target's VIPs are the Service addresses that it holds. Its speaker replies for those, and its kernel for its node
  *   address.
- * - Three nodes, a target's watchers, probe it continuously (monitor.ts). Other nodes only send it occasional
+ * - Three nodes, a target's monitors, probe it continuously (monitor.ts). Other nodes only send it occasional
  *   keepalives.
  * - A lost probe starts a burst of rapid probes (burst.ts). One of these is broadcast as an alarm, which makes the
  *   other nodes run a burst too.
@@ -53,14 +53,14 @@ import type {
   DetectorEffect,
   DetectorInput,
   DetectorReply,
+  ProbePlan,
   SegmentPlan,
   TargetPlan,
-  WatchPlan,
 } from "./types.ts";
 import { isProbedContinuously } from "./verdict.ts";
 
 export interface DetectorState {
-  /** Keyed by interface, node and MAC. Bounded by the watch plan. */
+  /** Keyed by interface, node and MAC. Bounded by the probe plan. */
   readonly targets: ReadonlyMap<string, Target>;
   /** For each interface, whether any host replies to this node's probes. */
   readonly connectivity: ConnectivityMap;
@@ -74,7 +74,7 @@ interface DetectorStep {
   readonly state: DetectorState;
   /** To be executed in order. */
   readonly effects: readonly DetectorEffect[];
-  /** Monotonic milliseconds; undefined when nothing is watched. */
+  /** Monotonic milliseconds; undefined when nothing is monitored. */
   readonly wakeAt: number | undefined;
 }
 
@@ -157,10 +157,10 @@ function finishStep({ targets, connectivity, phaseMs, effects }: StepContext): D
 }
 
 /**
- * Switches to a new watch plan and keeps what was learned about each target. A verdict on a target that no longer holds
+ * Switches to a new probe plan and keeps what was learned about each target. A verdict on a target that no longer holds
  * any VIP needs no handling here, because the target's next tick drops it.
  */
-function applyPlan(state: DetectorState, plan: WatchPlan, now: number): ReadonlyMap<string, Target> {
+function applyPlan(state: DetectorState, plan: ProbePlan, now: number): ReadonlyMap<string, Target> {
   const targets = new Map<string, Target>();
   const targetCount = plan.segments.reduce((sum, segment) => sum + segment.targets.length, 0);
   for (const segment of plan.segments) {
@@ -178,7 +178,7 @@ function applyPlan(state: DetectorState, plan: WatchPlan, now: number): Readonly
 }
 
 function createTarget(key: string, segment: SegmentPlan, plan: TargetPlan, targetCount: number, now: number): Target {
-  // A target's three watchers must not probe in lockstep. Hashing this node's address gives each a different phase.
+  // A target's three monitors must not probe in lockstep. Hashing this node's address gives each a different phase.
   const spread = rendezvousWeight(key, `${segment.address4} ${segment.linkLocal}`) / 2 ** 32;
   const target: MutableTarget = {
     key,
@@ -225,14 +225,14 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
     keepaliveAt: plan.reportedUsGone && !before.plan.reportedUsGone ? now : before.keepaliveAt,
   };
   if (!isProbedContinuously(target)) {
-    // Only a watcher reports its verdict repeatedly. This node needs a tick only so that its verdict can expire.
+    // Only a monitor reports its verdict repeatedly. This node needs a tick only so that its verdict can expire.
     return target.verdict === undefined ? { ...target, dueAt: Number.POSITIVE_INFINITY } : target;
   }
   return target.dueAt > now + STEADY_INTERVAL_MS ? { ...target, dueAt: now } : target;
 }
 
 /**
- * What remains of a verdict after the watch plan has changed the target's VIPs.
+ * What remains of a verdict after the probe plan has changed the target's VIPs.
  * - A VIP that the target no longer holds is removed from the verdict. If the VIP comes back, only a new burst can
  *   declare it failed. A VIP that is reassigned to the same target is removed too, because the plan omits it until the
  *   target announces it.
@@ -242,16 +242,16 @@ function updateTarget(before: Target, segment: SegmentPlan, plan: TargetPlan, no
 function remainingVerdict(
   verdict: ActiveVerdict | undefined,
   vips: readonly string[],
-  { watched }: TargetPlan,
+  { monitored }: TargetPlan,
 ): ActiveVerdict | undefined {
   if (verdict === undefined || verdict.kind === "gone") return verdict;
   if (verdict.kind === "silent") {
     // With no VIPs left, the next tick drops the verdict without repeating it. It is kept until then, so that a reply
     // that is in flight still leads to a report of recovery.
     if (vips.length === 0) return verdict;
-    // Only a watcher drops the verdict. Any other node does not probe continuously and would not detect the failure
+    // Only a monitor drops the verdict. Any other node does not probe continuously and would not detect the failure
     // again, so it keeps the verdict and probes the target again before the verdict expires.
-    if (watched && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
+    if (monitored && vips.some((address) => !verdict.addresses.includes(address))) return undefined;
   }
   const addresses = verdict.addresses.filter((address) => vips.includes(address));
   return addresses.length === 0 ? undefined : { ...verdict, addresses };

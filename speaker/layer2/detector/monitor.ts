@@ -56,7 +56,7 @@ export function keepaliveDelayMs(intervalMs: number, targetCount: number): numbe
 }
 
 /**
- * The phase of the steady ticks after the watch plan has changed. The first target that is probed continuously sets it,
+ * The phase of the steady ticks after the probe plan has changed. The first target that is probed continuously sets it,
  * and it stays for as long as any target is.
  */
 export function choosePhaseMs(phaseMs: number, before: readonly Target[], after: readonly Target[]): number {

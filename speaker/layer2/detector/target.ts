@@ -14,7 +14,7 @@ export const REPLY_TIMEOUT_MIN_MS = 50;
 const REPLY_TIMEOUT_MAX_MS = 1_000;
 /**
  * Consecutive lost probes that lead to a verdict. Fewer would move addresses on a lossy link. In simulation, with 20 %
- * loss in each direction, one watcher reaches a false verdict on one target every 8 to 15 days. With the intervals
+ * loss in each direction, one monitor reaches a false verdict on one target every 8 to 15 days. With the intervals
  * above, a dead node is detected after 240 to 340 ms, depending on when between two probes it dies (over 200 such
  * moments: p50 292 ms, p99 339 ms).
  */
@@ -81,11 +81,11 @@ export interface ActiveVerdict {
   readonly witnessesProbedMs: number;
   /** When the verdict is next reported. Infinity if it is reported only once and expires at `untilMs`. */
   readonly reportAt: number;
-  /** When the verdict expires. Infinity on a watcher, which keeps it until the target replies. */
+  /** When the verdict expires. Infinity on a monitor, which keeps it until the target replies. */
   readonly untilMs: number;
   /** Consecutive lost probes for the node address. Enough of them turn `silent` into `gone`. */
   readonly nodeLost: number;
-  /** When a watcher next broadcasts a probe as an alarm. */
+  /** When a monitor next broadcasts a probe as an alarm. */
   readonly alarmAt: number;
   /**
    * This process has stalled since its last probe, so the target may have recovered unnoticed. The verdict is repeated
@@ -166,8 +166,8 @@ export function isFromTarget({ mac, plan }: Target, sender: string): boolean {
  * The last steady tick at or before `latestMs`. A node sends all its steady probes and keepalives in these ticks,
  * because its idle CPU time depends mostly on how often it wakes.
  *
- * Nodes do not align their ticks with each other, although that would save more wake-ups. The first watcher to lose a
- * probe alerts the others, so watchers that are kept in lockstep would detect a failure later on average.
+ * Nodes do not align their ticks with each other, although that would save more wake-ups. The first monitor to lose a
+ * probe alerts the others, so monitors that are kept in lockstep would detect a failure later on average.
  */
 export function steadyTickBy(phaseMs: number, latestMs: number): number {
   return phaseMs + Math.floor((latestMs - phaseMs) / STEADY_INTERVAL_MS) * STEADY_INTERVAL_MS;

@@ -4,7 +4,7 @@
  * The hosts that this node probes, derived from the speakers' Leases and the holder records. A new plan replaces the
  * old one, but what the detector has learned about each target is kept.
  */
-export interface WatchPlan {
+export interface ProbePlan {
   /** One for each local interface that carries VIPs. Bounded by the node's interfaces. */
   readonly segments: readonly SegmentPlan[];
 }
@@ -40,16 +40,16 @@ export interface TargetPlan {
    * Each target's VIPs are probed continuously by three nodes, and this node is one of them. The other nodes start
    * probing only when they receive an `Alarm`.
    */
-  readonly watched: boolean;
+  readonly monitored: boolean;
   /**
    * Probe the target's node address continuously while it has no VIPs, so that its pods can be marked not ready if it
    * dies. This does not depend on the target's endpoints: marking removes them, and the verdict must outlast that.
    */
   readonly probesNodeAddress?: boolean;
   /**
-   * The target counts when deciding which side of a network partition is the majority, and is relied on to watch other
-   * nodes. True for a gateway and for a node whose speaker's Lease has not expired, so that nodes that are switched off
-   * cannot block a takeover.
+   * The target counts when deciding which side of a network partition is the majority, and is relied on to monitor
+   * other nodes. True for a gateway and for a node whose speaker's Lease has not expired, so that nodes that are
+   * switched off cannot block a takeover.
    */
   readonly isVoter: boolean;
   /**
@@ -96,7 +96,7 @@ export interface Alarm {
 }
 
 export type DetectorInput =
-  | { readonly type: "plan"; readonly plan: WatchPlan }
+  | { readonly type: "plan"; readonly plan: ProbePlan }
   /** The replies and alarms received in one iteration of the worker's loop. Comes before `tick`. */
   | { readonly type: "heard"; readonly replies: readonly DetectorReply[]; readonly alarms: readonly Alarm[] }
   /**
@@ -108,8 +108,8 @@ export type DetectorInput =
   | { readonly type: "tick" };
 
 /**
- * The main thread acts on each report of a verdict for this long, and a watcher repeats its report every second. A
- * detector that is not a watcher of the target also drops its verdict after this time.
+ * The main thread acts on each report of a verdict for this long, and a monitor repeats its report every second. A
+ * detector that is not a monitor of the target also drops its verdict after this time.
  */
 export const VERDICT_TTL_MS = 3_000;
 
@@ -134,7 +134,7 @@ export interface Verdict {
    */
   readonly isKernelUnknown?: boolean;
   /** This node probes the target continuously, and repeats the verdict while it lasts. */
-  readonly isWatcher?: boolean;
+  readonly isMonitor?: boolean;
   /** The addresses that got no reply. For `gone` and `silent` these are at least three, or all if there are fewer. */
   readonly addresses: readonly string[];
   /**

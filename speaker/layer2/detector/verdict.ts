@@ -1,5 +1,5 @@
 /**
- * Handles a target that did not reply to a burst. Its watchers keep reporting their verdict until it replies. Other
+ * Handles a target that did not reply to a burst. Its monitors keep reporting their verdict until it replies. Other
  * nodes probe it only after an alarm, and report their verdict once. Each report says how many witnesses replied.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
@@ -20,10 +20,10 @@ import { type ProbeKind, VERDICT_TTL_MS } from "./types.ts";
 import { countWitnessReplies, selectWitnesses } from "./witnesses.ts";
 
 /**
- * How long after its verdict a node that is not a watcher probes the target again. This applies only if the target's
+ * How long after its verdict a node that is not a monitor probes the target again. This applies only if the target's
  * kernel still replies. Such a target has two seconds to recover before its addresses are taken over.
  *
- * The watchers probe throughout those two seconds. There may be hundreds of other nodes, so each sends only three
+ * The monitors probe throughout those two seconds. There may be hundreds of other nodes, so each sends only three
  * probes, 1.7 to 1.9 s after its verdict. The last reply then still arrives in time. The target can receive over 300
  * probes in a second, which its kernel can handle.
  */
@@ -37,7 +37,7 @@ export function declareFailed(
   burst: Burst,
 ): void {
   const { target, now } = context;
-  const isWatcher = target.plan.watched;
+  const isMonitor = target.plan.monitored;
   target.verdict = {
     kind,
     addresses,
@@ -45,28 +45,28 @@ export function declareFailed(
     // Only count witness replies since the first loss. An earlier reply may predate a failure of this node's own port.
     witnessesProbedMs: burst.startedMs,
     reportAt: Number.POSITIVE_INFINITY,
-    untilMs: isWatcher ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
+    untilMs: isMonitor ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
     nodeLost: 0,
     alarmAt: now + REPEAT_INTERVAL_MS,
     isStale: false,
   };
-  if (isWatcher) target.dueAt = now;
+  if (isMonitor) target.dueAt = now;
   else target.dueAt = kind === "gone" ? Number.POSITIVE_INFINITY : now + RECHECK_DELAY_MS;
   reportVerdict(context, target.verdict);
 }
 
-/** Reports the verdict. A watcher also probes the witnesses again and schedules the next report in a second. */
+/** Reports the verdict. A monitor also probes the witnesses again and schedules the next report in a second. */
 export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
   const witnessCounts = countWitnessReplies(context.targets, target, verdict.witnesses, verdict.witnessesProbedMs);
   const { kind, addresses } = verdict;
   const sinceLastReplyMs = now - (target.lastReplyMs ?? now);
-  const isWatcher = target.plan.watched;
+  const isMonitor = target.plan.monitored;
   const report = {
     node: target.plan.node,
     interface: target.segment.interface,
     kind,
-    isWatcher,
+    isMonitor,
     addresses,
     ...witnessCounts,
     sinceLastReplyMs,
@@ -77,28 +77,28 @@ export function reportVerdict(context: TargetContext, verdict: ActiveVerdict): v
   });
   target.reported = { kind, addresses, untilMs: now + VERDICT_TTL_MS };
   const witnesses = selectWitnesses(context.targets, target);
-  if (isWatcher) context.nodesToProbe.push(...witnesses);
+  if (isMonitor) context.nodesToProbe.push(...witnesses);
   target.verdict = {
     ...verdict,
     witnesses,
     witnessesProbedMs: now,
-    reportAt: isWatcher ? now + REPEAT_INTERVAL_MS : Number.POSITIVE_INFINITY,
+    reportAt: isMonitor ? now + REPEAT_INTERVAL_MS : Number.POSITIVE_INFINITY,
   };
 }
 
 /**
  * Probes the next VIP. If the verdict is `gone` or `silent`, also probes the node address. For those two kinds, a
- * watcher repeats the alarm once a second, for nodes that missed the first one.
+ * monitor repeats the alarm once a second, for nodes that missed the first one.
  */
 export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
   if (!isProbedContinuously(target) && verdict.untilMs !== Number.POSITIVE_INFINITY) {
-    recheckUnwatchedTarget(context, verdict);
+    recheckUnmonitoredTarget(context, verdict);
     return;
   }
   target.dueAt = now + STEADY_INTERVAL_MS;
   const address = nextVip(target);
-  const isAlarm = target.plan.watched && verdict.kind !== "addresses" && now >= verdict.alarmAt;
+  const isAlarm = target.plan.monitored && verdict.kind !== "addresses" && now >= verdict.alarmAt;
   if (isAlarm && target.verdict !== undefined)
     target.verdict = { ...target.verdict, alarmAt: now + REPEAT_INTERVAL_MS };
   if (address !== undefined) sendProbe(context, "vip", address, isAlarm);
@@ -111,7 +111,7 @@ export function probeFailedTarget(context: TargetContext, verdict: ActiveVerdict
   if (nodeIp !== "" && verdict.kind !== "addresses") sendProbe(context, "node", nodeIp);
 }
 
-function recheckUnwatchedTarget(context: TargetContext, verdict: ActiveVerdict): void {
+function recheckUnmonitoredTarget(context: TargetContext, verdict: ActiveVerdict): void {
   const { target, now } = context;
   const isLast = now >= verdict.untilMs - VERDICT_TTL_MS + RECHECK_DELAY_MS + RECHECK_DURATION_MS;
   target.dueAt = isLast ? Number.POSITIVE_INFINITY : now + STEADY_INTERVAL_MS;
@@ -127,7 +127,7 @@ export function clearVerdict(target: MutableTarget, now: number): void {
 
 /** Whether this node probes the target's VIPs continuously. */
 export function isProbedContinuously(target: Target): boolean {
-  return target.vips.length > 0 && target.plan.watched;
+  return target.vips.length > 0 && target.plan.monitored;
 }
 
 export function applyReplyToVerdict(

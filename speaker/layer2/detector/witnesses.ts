@@ -73,7 +73,7 @@ export function selectWitnesses(targets: ReadonlyMap<string, Target>, suspect: T
  * replies must come from its VIPs. This node must then be probing those continuously, and must have had a reply.
  */
 function isExpectedToReply(target: Target): boolean {
-  return canProbeNodeAddress(target) || (target.plan.watched && target.hasSpeakerReplied && target.vips.length > 0);
+  return canProbeNodeAddress(target) || (target.plan.monitored && target.hasSpeakerReplied && target.vips.length > 0);
 }
 
 /**

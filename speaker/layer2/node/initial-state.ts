@@ -55,7 +55,7 @@ export function initialSpeakerState(
     scan: INITIAL_SCAN,
     probesAllPeers: false,
     gateways: new Map(),
-    sentWatchPlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
+    sentProbePlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
     view: initialView(node, instance),
     addresses: new Map(),
     placements: new Map(),

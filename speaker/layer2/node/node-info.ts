@@ -47,10 +47,10 @@ export function changedNodeInfo(before: SpeakerState, state: SpeakerState): Spea
   };
 }
 
-/** Only a peer's three watchers report it. Otherwise one failure would make every speaker write its Lease twice. */
+/** Only a peer's three monitors report it. Otherwise one failure would make every speaker write its Lease twice. */
 function gonePeers(verdicts: Verdicts): readonly string[] {
   const gone = [...verdicts.values()].filter(
-    ({ kind, actionable, isWatcher }) => kind === "gone" && actionable && isWatcher,
+    ({ kind, actionable, isMonitor }) => kind === "gone" && actionable && isMonitor,
   );
   return [...new Set(gone.map(({ node }) => node))].sort().slice(0, GONE_PEERS_MAX);
 }

@@ -11,16 +11,16 @@ import { requestKubeletReads } from "../peers/cut-off.ts";
 import { pathKey } from "../peers/path.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import type { Batch } from "./batch.ts";
+import { hasHolderAnnounced } from "./probe-plan.ts";
 import type { SpeakerEffect, SpeakerState } from "./state.ts";
 import { MAX_PENDING_PROBES } from "./state.ts";
 import { announcingInterfaces, awaitedGeneration, buildTable, compareByAddress, reannouncements } from "./table.ts";
-import { hasHolderAnnounced } from "./watch-plan.ts";
 
 interface ElectionsResult {
   readonly state: SpeakerState;
   readonly effects: readonly SpeakerEffect[];
-  /** The watch plan may have changed. */
-  readonly watchPlanStale: boolean;
+  /** The probe plan may have changed. */
+  readonly probePlanStale: boolean;
 }
 
 interface AddressResult {
@@ -47,7 +47,7 @@ export function runElections(
   interfacesChanged: boolean,
   now: number,
 ): ElectionsResult {
-  if (due.length === 0 && !interfacesChanged) return { state, effects: [], watchPlanStale: false };
+  if (due.length === 0 && !interfacesChanged) return { state, effects: [], probePlanStale: false };
   const changes: Changes = { addresses: new Map(), wakeTimes: new Map(), vipNames: new Map() };
   const probeRegistry = { lastId: state.lastProbeId, probes: new Map(state.probes) };
   const effects: SpeakerEffect[] = [];
@@ -58,7 +58,7 @@ export function runElections(
   const inTransition = new Set(moving.filter((address) => isInTransition(address, view, now)).map(({ name }) => name));
   /** The addresses whose entries in the table must be rebuilt. */
   const staleEntries: AddressState[] = [];
-  let watchPlanStale = false;
+  let probePlanStale = false;
   for (const name of due) {
     const placement = state.placements.get(name);
     const vip = state.vips.get(name);
@@ -91,7 +91,7 @@ export function runElections(
     if (result.announcingChanged || (interfacesChanged && result.address.announcing !== undefined))
       staleEntries.push(result.address);
     if (isInTransition(result.address, view, now)) inTransition.add(name);
-    watchPlanStale ||= !hasSameWatchInputs(previous, result.address);
+    probePlanStale ||= !hasSameProbePlanInputs(previous, result.address);
     changes.addresses.set(name, result.address);
     changes.wakeTimes.set(name, result.wakeAt === Number.POSITIVE_INFINITY ? undefined : result.wakeAt);
   }
@@ -101,7 +101,7 @@ export function runElections(
   const { lastId: lastProbeId, probes } = probeRegistry;
   const updated = { ...applyChanges(state, changes), inTransition, brokenPaths, kubeletChecks, lastProbeId, probes };
   const isTableStale = interfacesChanged || staleEntries.length > 0;
-  return { state: isTableStale ? updateTable(updated, staleEntries, effects) : updated, effects, watchPlanStale };
+  return { state: isTableStale ? updateTable(updated, staleEntries, effects) : updated, effects, probePlanStale };
 }
 
 /** New entries for the state's maps of the same names. An undefined value deletes the entry. */
@@ -196,8 +196,8 @@ function moveCount(count: Map<string, number>, from: string | undefined, to: str
   if (to !== undefined) count.set(to, (count.get(to) ?? 0) + 1);
 }
 
-/** Whether the fields that the watch plan depends on are unchanged. */
-function hasSameWatchInputs(before: AddressState | undefined, after: AddressState): boolean {
+/** Whether the fields that the probe plan depends on are unchanged. */
+function hasSameProbePlanInputs(before: AddressState | undefined, after: AddressState): boolean {
   return (
     before !== undefined &&
     before.record?.epoch === after.record?.epoch &&

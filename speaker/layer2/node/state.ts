@@ -114,8 +114,8 @@ export interface SpeakerState {
   readonly probesAllPeers: boolean;
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
-  /** The last watch plan as JSON, and when it must be recomputed. */
-  readonly sentWatchPlan: { readonly text: string; readonly wakeAt: number };
+  /** The last probe plan as JSON, and when it must be recomputed. */
+  readonly sentProbePlan: { readonly text: string; readonly wakeAt: number };
   /** The node-wide state that the elections last saw. When it changes, all elections run again. */
   readonly view: SpeakerView;
   /** The election state of each VirtualIP, by name. */

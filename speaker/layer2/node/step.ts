@@ -3,7 +3,7 @@
  * 1. applies a batch of inputs (apply-inputs.ts);
  * 2. recomputes the placements that they affect (placements.ts);
  * 3. runs the elections of the affected addresses (run-elections.ts);
- * 4. sends the worker the table of addresses to reply for (table.ts), and the hosts to probe (watch-plan.ts).
+ * 4. sends the worker the table of addresses to reply for (table.ts), and the hosts to probe (probe-plan.ts).
  *
  * io/runner.ts supplies the inputs and executes the effects. worker/messages.ts describes the worker's side.
  */
@@ -22,10 +22,10 @@ import type { Batch } from "./batch.ts";
 import { nextScanAt, probeFreeAddresses, updateScanTargets } from "./free-address-scan.ts";
 import { changedNodeInfo, updateSegmentNames } from "./node-info.ts";
 import { type PlacementUpdate, refreshPlacements } from "./placements.ts";
+import { buildProbePlan } from "./probe-plan.ts";
 import { runElections } from "./run-elections.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState, SpeakerStep } from "./state.ts";
 import { buildView, viewChanged } from "./view.ts";
-import { buildWatchPlan } from "./watch-plan.ts";
 
 export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[], now: number): SpeakerStep {
   const batch = applyInputs(before, inputs, now);
@@ -37,7 +37,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   state = updateScanTargets(state, now);
   publishNodeInfo(step, state);
   const elected = electHolders(step, state, placementUpdate);
-  state = syncWorker(step, elected.state, placementUpdate.watchPlanStale || elected.watchPlanStale);
+  state = syncWorker(step, elected.state, placementUpdate.probePlanStale || elected.probePlanStale);
   resumeAfterFence(step);
   // During shutdown, the elections may just have handed the last address over to another node.
   state = continueShutdown(step, state, { shutdownRequested: false, events: [] });
@@ -56,7 +56,7 @@ interface Step {
 
 interface PhaseResult {
   readonly state: SpeakerState;
-  readonly watchPlanStale: boolean;
+  readonly probePlanStale: boolean;
 }
 
 function continueShutdown(
@@ -83,7 +83,7 @@ function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerS
   const update = refreshPlacements(before, state, batch.stalePlacements, now);
   const listenSetChanged = update.state.listening !== state.listening;
   if (listenSetChanged) effects.push(listenEffect(update.state));
-  return { ...update, watchPlanStale: update.names.length > 0 || listenSetChanged };
+  return { ...update, probePlanStale: update.names.length > 0 || listenSetChanged };
 }
 
 /** Updates the information about this node in its Lease, such as its interfaces and health, if that has changed. */
@@ -178,9 +178,9 @@ function listenEffect({ vips, listening }: SpeakerState): SpeakerEffect {
 }
 
 /**
- * Whether node-wide state that the watch plan depends on changed. Per-address changes are reported in `watchPlanStale`.
+ * Whether node-wide state that the probe plan depends on changed. Per-address changes are reported in `probePlanStale`.
  */
-function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean {
+function probePlanInputsChanged(before: SpeakerState, state: SpeakerState): boolean {
   return (
     state.peers !== before.peers ||
     state.interfaces !== before.interfaces ||
@@ -191,31 +191,31 @@ function watchInputsChanged(before: SpeakerState, state: SpeakerState): boolean 
   );
 }
 
-/** Sends the worker the addresses to listen for and the watch plan, if they changed. */
-function syncWorker({ before, now, effects }: Step, current: SpeakerState, watchPlanStale: boolean): SpeakerState {
+/** Sends the worker the addresses to listen for and the probe plan, if they changed. */
+function syncWorker({ before, now, effects }: Step, current: SpeakerState, probePlanStale: boolean): SpeakerState {
   let state = current;
-  const { listening, sentWatchPlan } = state;
+  const { listening, sentProbePlan } = state;
   if (listening.isStale && now >= listening.sentMs + LISTEN_UPDATE_INTERVAL_MS && state.linksLoaded) {
     effects.push(listenEffect(state));
     state = { ...state, listening: { ...listening, isStale: false, sentMs: now } };
   }
-  const delayedMs = now + watchPlanDelayMs(state);
-  const dueMs = watchPlanStale ? Math.min(sentWatchPlan.wakeAt, delayedMs) : sentWatchPlan.wakeAt;
-  if (now < dueMs && !watchInputsChanged(before, state))
-    return { ...state, sentWatchPlan: { ...sentWatchPlan, wakeAt: dueMs } };
-  const { plan, wakeAt } = buildWatchPlan(state, now);
+  const delayedMs = now + probePlanDelayMs(state);
+  const dueMs = probePlanStale ? Math.min(sentProbePlan.wakeAt, delayedMs) : sentProbePlan.wakeAt;
+  if (now < dueMs && !probePlanInputsChanged(before, state))
+    return { ...state, sentProbePlan: { ...sentProbePlan, wakeAt: dueMs } };
+  const { plan, wakeAt } = buildProbePlan(state, now);
   const text = JSON.stringify(plan);
-  if (text !== sentWatchPlan.text) effects.push({ type: "worker", message: { type: "watch", plan } });
-  return { ...state, sentWatchPlan: { text, wakeAt: Math.max(wakeAt, delayedMs) } };
+  if (text !== sentProbePlan.text) effects.push({ type: "worker", message: { type: "probe-plan", plan } });
+  return { ...state, sentProbePlan: { text, wakeAt: Math.max(wakeAt, delayedMs) } };
 }
 
 /**
- * How long changes to addresses are collected before the watch plan is rebuilt. A plan lists every address and peer, so
+ * How long changes to addresses are collected before the probe plan is rebuilt. A plan lists every address and peer, so
  * the delay grows with their number, by 4 ms per full hundred. To the failure detector, it looks like a slow API watch.
  * It stays far below `TIMES.speakerRestartGraceMs`, so probes for an address that has gone cause no take-over. There is
  * no delay while a speaker shuts down, because an outdated plan can then interrupt a hand-over for some milliseconds.
  */
-function watchPlanDelayMs({ addresses, peers, shutdown }: SpeakerState): number {
+function probePlanDelayMs({ addresses, peers, shutdown }: SpeakerState): number {
   if (shutdown !== undefined || peers.values().some(({ speaker }) => speaker?.leaving)) return 0;
   return Math.min(4 * Math.floor((addresses.size + peers.size) / 100), 250);
 }
@@ -233,7 +233,7 @@ const TICK_MS = 1_000;
 function nextWakeAt(state: SpeakerState, now: number): number {
   let at = state.ownLease.phase === "acting" ? Math.min(state.peerLeasesWakeAt, now + TICK_MS) : state.peerLeasesWakeAt;
   for (const wake of state.wakeTimes.values()) if (wake < at) at = wake;
-  at = Math.min(at, state.sentWatchPlan.wakeAt, nextScanAt(state));
+  at = Math.min(at, state.sentProbePlan.wakeAt, nextScanAt(state));
   if (state.listening.isStale && state.linksLoaded)
     at = Math.min(at, Math.max(now + 1, state.listening.sentMs + LISTEN_UPDATE_INTERVAL_MS));
   if (state.shutdown !== undefined && state.shutdown.kind !== "done") at = Math.min(at, now + SHUTDOWN_TICK_MS);

@@ -13,7 +13,7 @@ export interface Peer extends ClusterNode {
   /** The state of the peer's Lease, with its age measured on this node's clock. */
   readonly lease: "fresh" | "expired" | "released" | "none";
   /**
-   * Whether the peer counts towards the majority in a network partition, and is relied on to watch other nodes.
+   * Whether the peer counts towards the majority in a network partition, and is relied on to monitor other nodes.
    *
    * This is normally true if `lease` is "fresh". But while this node cannot reach the API server, `lease` is "fresh"
    * even for a Lease that had already expired. That peer does not count until it renews its Lease.

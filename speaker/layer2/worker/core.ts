@@ -189,8 +189,8 @@ export class WorkerCore {
       this.table.replace(inbox.table);
       this.#conflicts.onTableChanged(inbox.table.entries, this.now);
     }
-    if (inbox.watch !== undefined) {
-      this.#detector.setPlan(inbox.watch.plan, this.now);
+    if (inbox.probePlan !== undefined) {
+      this.#detector.setPlan(inbox.probePlan.plan, this.now);
       this.table.setDetectorAddresses(this.#detector.addresses, this.#detector.peers);
     }
     if (inbox.listen !== undefined || inbox.table !== undefined) {

@@ -4,7 +4,7 @@
  */
 import { interfaceMacs } from "../../../lib/model/speaker-interface.ts";
 import { createDetector, STALL_THRESHOLD_MS, stepDetector } from "../detector/detector.ts";
-import type { Alarm, DetectorEffect, DetectorInput, DetectorReply, WatchPlan } from "../detector/types.ts";
+import type { Alarm, DetectorEffect, DetectorInput, DetectorReply, ProbePlan } from "../detector/types.ts";
 import type { FrameOutput, OutgoingFrame } from "../outgoing/outgoing-frames.ts";
 import type { Counters } from "../responder/counters.ts";
 import type { FromWorker } from "./messages.ts";
@@ -51,7 +51,7 @@ export class DetectorRunner {
     return this.#peers.has(mac);
   }
 
-  setPlan(plan: WatchPlan, now: number): void {
+  setPlan(plan: ProbePlan, now: number): void {
     const targets = plan.segments.flatMap((segment) => segment.targets);
     const addresses = targets.flatMap((target) => [target.address4, target.linkLocal, ...target.vips]);
     this.#addresses = [...new Set(addresses)].filter((address) => address !== "");

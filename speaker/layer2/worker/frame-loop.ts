@@ -195,6 +195,6 @@ export class FrameLoop implements WorkerIo {
 
   #updatePoller(): void {
     const interfaceFds = this.#sockets.interfaces().flatMap(({ arp, nd }) => [arp.fd, nd.fd]);
-    this.#poller.watch([this.#links.fd, ...this.#redirects.fds, ...interfaceFds]);
+    this.#poller.setFds([this.#links.fd, ...this.#redirects.fds, ...interfaceFds]);
   }
 }

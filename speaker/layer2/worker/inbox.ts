@@ -1,7 +1,7 @@
 /**
  * The messages that the main thread has sent to the worker, collected for one iteration of the worker's loop and
- * grouped so that each kind is handled once. A `table`, `listen` or `watch` message replaces the previous one of its
- * kind, so only the last is kept.
+ * grouped so that each kind is handled once. A `table`, `listen` or `probe-plan` message replaces the previous one of
+ * its kind, so only the last is kept.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import type { AnnounceRequest } from "../outgoing/announcer.ts";
@@ -13,7 +13,7 @@ type Message<Type extends ToWorker["type"]> = Extract<ToWorker, { type: Type }>;
 export class Inbox {
   table: Message<"table"> | undefined;
   listen: Message<"listen"> | undefined;
-  watch: Message<"watch"> | undefined;
+  probePlan: Message<"probe-plan"> | undefined;
   stop = false;
   /** `gather` reached its limit, so more messages may be queued. */
   isFull = false;
@@ -46,8 +46,8 @@ export class Inbox {
       case "listen":
         this.listen = message;
         return;
-      case "watch":
-        this.watch = message;
+      case "probe-plan":
+        this.probePlan = message;
         return;
       case "announce": {
         const family = message.address.includes(":") ? 6 : 4;

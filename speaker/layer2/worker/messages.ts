@@ -7,7 +7,7 @@
  * another host announces, replies for or probes an address. After a stall it fences itself (fence.ts).
  */
 import type { Link } from "../../sockets/link.ts";
-import type { Verdict, WatchPlan } from "../detector/types.ts";
+import type { ProbePlan, Verdict } from "../detector/types.ts";
 import type { ProbeRequest } from "../outgoing/prober.ts";
 import type { MoveReason } from "../reasons.ts";
 import type { TableEntry } from "../responder/address-index.ts";
@@ -50,7 +50,7 @@ export type ToWorker =
   /** The interfaces to keep sockets on, and the addresses for which other hosts' announcements are to be reported. */
   | { readonly type: "listen"; readonly interfaces: readonly string[]; readonly addresses: readonly string[] }
   /** Replaces the list of hosts that the failure detector probes. */
-  | { readonly type: "watch"; readonly plan: WatchPlan }
+  | { readonly type: "probe-plan"; readonly plan: ProbePlan }
   /**
    * When a `heard` message reports another host's announcement, the main thread sends this at once, to show that it is
    * dealing with the announcement.

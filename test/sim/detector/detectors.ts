@@ -1,10 +1,10 @@
 /**
- * Runs only the failure detectors of the nodes on a segment, with watch plans from the real watcher ring, frame loss
+ * Runs only the failure detectors of the nodes on a segment, with probe plans from the real monitor ring, frame loss
  * and node deaths. Records the time of every probe that a node sends or receives.
  */
 
-import type { DetectorEffect, DetectorProbe, Verdict, WatchPlan } from "../../../speaker/layer2/detector/types.ts";
-import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
+import type { DetectorEffect, DetectorProbe, ProbePlan, Verdict } from "../../../speaker/layer2/detector/types.ts";
+import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
 import { seededRandom } from "../../seeded-random.ts";
 import { addressOf, linkLocalOf, macOf, serviceAddress } from "../world/objects.ts";
 import { Timeline } from "../world/timeline.ts";
@@ -119,9 +119,9 @@ export class Detectors {
     return (this.#hosts.get(macOf(name)) as Host).detector;
   }
 
-  #planOf(name: string): WatchPlan {
+  #planOf(name: string): ProbePlan {
     const peers = [...this.#hosts.values()].filter((host) => host.name !== name);
-    const watched = nodesWatchedBy(
+    const monitored = nodesMonitoredBy(
       name,
       peers.map((peer) => peer.name),
     );
@@ -131,7 +131,7 @@ export class Detectors {
       address4: addressOf(node),
       linkLocal: linkLocalOf(node),
       vips,
-      watched: watched.has(node),
+      monitored: monitored.has(node),
       isVoter: true,
       reportedUsGone: false,
     }));

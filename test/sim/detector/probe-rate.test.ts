@@ -1,10 +1,10 @@
 /**
  * The probes that each node's failure detector sends and receives are bounded, whatever the number of nodes and
- * addresses. Real detectors run with real watch plans, and every probe gets a reply. Probes are counted per second from
+ * addresses. Real detectors run with real probe plans, and every probe gets a reply. Probes are counted per second from
  * startup.
  */
 import { describe, expect, test } from "@jest/globals";
-import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
+import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { type CountedProbe, Detectors } from "./detectors.ts";
 
@@ -17,19 +17,19 @@ function countsPerSecond(segment: Detectors, filter: Partial<CountedProbe>): rea
 }
 
 /**
- * On a large segment only some detectors run: one node, its three watchers and a few more. The other nodes only reply.
- * All probes for the first node's Service addresses come from its watchers.
+ * On a large segment only some detectors run: one node, its three monitors and a few more. The other nodes only reply.
+ * All probes for the first node's Service addresses come from its monitors.
  */
 function running(names: readonly string[], first: string): readonly string[] {
-  const isWatcher = (name: string): boolean => {
+  const isMonitor = (name: string): boolean => {
     const others = names.filter((other) => other !== name);
-    return nodesWatchedBy(name, others).has(first);
+    return nodesMonitoredBy(name, others).has(first);
   };
-  return names.filter((name, index) => index < RUNNING_MAX || isWatcher(name));
+  return names.filter((name, index) => index < RUNNING_MAX || isMonitor(name));
 }
 
 const RUNNING_MAX = 12;
-/** Probes for Service addresses: ten a second to each of the three watched nodes. */
+/** Probes for Service addresses: ten a second to each of the three monitored nodes. */
 const STEADY_STATE_MAX = 30;
 /** At startup, each newly discovered speaker is probed once as well, at most thirty a second per family. */
 const SERVICES_MAX = 60;

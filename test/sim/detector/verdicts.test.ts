@@ -13,7 +13,7 @@ describe("nothing moves", () => {
     expect(cluster.moves).toEqual([]);
   });
 
-  test("when the watchers' workers get the CPU only briefly, every 60 ms", () => {
+  test("when the monitors' workers get the CPU only briefly, every 60 ms", () => {
     const { cluster, others } = settledCluster({ addresses: 12 });
     const workers = others.flatMap((node) => (cluster.processes.get(node) ?? []).map(({ worker }) => worker));
     for (let slice = 0; slice < 100; slice++) {
@@ -77,7 +77,7 @@ describe("a holder stops replying for one of its addresses", () => {
 });
 
 describe("among twelve nodes", () => {
-  test("an alarm alerts the candidates that do not watch a dead holder", () => {
+  test("an alarm alerts the candidates that do not monitor a dead holder", () => {
     const { cluster, holder } = settledCluster({ nodes: 12, addresses: 60 });
     injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(3_000);

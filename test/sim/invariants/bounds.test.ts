@@ -58,17 +58,17 @@ describe("the overlap allowed between two announcing nodes", () => {
 describe("after faults are cleared an address must be announced", () => {
   const gone = {
     isHolderRunning: false,
-    isWatched: false,
+    isMonitored: false,
     wasAnnounced: false,
     earlierCandidates: 0,
     wasRestored: false,
   };
   test.each([
     ["within 2.3 s if the recorded process is running", { ...gone, isHolderRunning: true }, 2_300],
-    ["within 3 s if the holder's speaker is detected as unresponsive", { ...gone, isWatched: true }, 3_000],
+    ["within 3 s if the holder's speaker is detected as unresponsive", { ...gone, isMonitored: true }, 3_000],
     [
       "within 5.3 s if another node's announcement was trusted",
-      { ...gone, isWatched: true, wasAnnounced: true },
+      { ...gone, isMonitored: true, wasAnnounced: true },
       5_300,
     ],
     ["after Lease expiry if no peer has ever had a reply from the holder", gone, 12_300],

@@ -53,11 +53,11 @@ export class LivenessChecker {
     const { simulation } = this.#options;
     const { holder } = vip;
     const wasRestored = simulation.now() - simulation.api.restoredMs < RESTORE_SETTLE_MS;
-    const { isWatched, wasAnnounced } = this.#peerKnowledge(vip);
+    const { isMonitored, wasAnnounced } = this.#peerKnowledge(vip);
     return recoveryBoundFor({
       wasRestored,
       isHolderRunning: this.#isHolderRunning(holder),
-      isWatched,
+      isMonitored,
       wasAnnounced,
       earlierCandidates: this.#countEarlierCandidates(vip),
     });
@@ -102,9 +102,9 @@ export class LivenessChecker {
    * Whether a peer can detect that the holder is unresponsive, which requires an earlier reply from it for some Service
    * address, and whether that peer still trusts a third node's announcement.
    */
-  #peerKnowledge({ address, holder }: VirtualIP): Pick<RecoveryConditions, "isWatched" | "wasAnnounced"> {
+  #peerKnowledge({ address, holder }: VirtualIP): Pick<RecoveryConditions, "isMonitored" | "wasAnnounced"> {
     const { simulation } = this.#options;
-    if (holder === undefined || holder.node === "") return { isWatched: false, wasAnnounced: false };
+    if (holder === undefined || holder.node === "") return { isMonitored: false, wasAnnounced: false };
     const addresses = [...simulation.api.vips.keys()];
     const observers = [...simulation.processes]
       .filter(([node]) => node !== holder.node && this.#wasHealthy(node))
@@ -114,7 +114,7 @@ export class LivenessChecker {
       const { node = "", atMs = 0 } = process.worker.received.announcerOf(address) ?? {};
       return !["", process.node, holder.node].includes(node) && process.msSince(atMs) < TRUST_ANNOUNCEMENT_MS;
     });
-    return { isWatched: observers.length > 0, wasAnnounced };
+    return { isMonitored: observers.length > 0, wasAnnounced };
   }
 
   /** The number of candidates that rank before the last one. */

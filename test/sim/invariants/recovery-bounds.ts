@@ -10,7 +10,7 @@ export interface RecoveryConditions {
   /**
    * Another process, which has been running for a while, has received a reply from the holder's node for some address.
    */
-  readonly isWatched: boolean;
+  readonly isMonitored: boolean;
   /**
    * That process also saw a third node announce this address, recently enough that it still trusts the announcement.
    */
@@ -56,13 +56,13 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
   },
   {
     name: "another announcer trusted",
-    applies: ({ isWatched, wasAnnounced }) => isWatched && wasAnnounced,
+    applies: ({ isMonitored, wasAnnounced }) => isMonitored && wasAnnounced,
     ms: TRUST_ANNOUNCEMENT_MS + PROBE_MS,
     docsQuote: "another node had recently announced the address | 5.3 s",
   },
   {
     name: "speaker unresponsive",
-    applies: ({ isWatched }) => isWatched,
+    applies: ({ isMonitored }) => isMonitored,
     ms: DETECTION_MS + RESTART_GRACE_MS,
     docsQuote: "Probes find the holder's speaker unresponsive | 3 s",
   },

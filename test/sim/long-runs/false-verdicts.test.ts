@@ -38,8 +38,8 @@ function verdictsIn(
   lossEachWay: number,
   addresses: number,
 ): { readonly all: number; readonly gone: number } {
-  const watched = targetPlan("a", { vips: TARGETS.slice(0, addresses), watched: true });
-  const { segment } = createSegment({ targets: [watched, targetPlan("b"), GATEWAY] });
+  const monitored = targetPlan("a", { vips: TARGETS.slice(0, addresses), monitored: true });
+  const { segment } = createSegment({ targets: [monitored, targetPlan("b"), GATEWAY] });
   segment.run(10_000);
   segment.loss = lossEachWay;
   const kinds: VerdictKind[] = [];

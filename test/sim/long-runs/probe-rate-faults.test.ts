@@ -15,11 +15,11 @@ import { Detectors, type Options } from "../detector/detectors.ts";
 const MAX_PER_SECOND = 300;
 const MAX_PER_100_MS = 150;
 /**
- * The maximum broadcasts: each of three watchers sends an alarm, the last three probes of its burst and one for the
+ * The maximum broadcasts: each of three monitors sends an alarm, the last three probes of its burst and one for the
  * node's own address. After that, one a second.
  */
 const MAX_BROADCASTS = 18;
-/** The detection time with the worst timing of watcher and alarm. */
+/** The detection time with the worst timing of monitor and alarm. */
 const DETECTION_MS = 350;
 
 const small: readonly Options[] = [

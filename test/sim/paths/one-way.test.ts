@@ -101,7 +101,7 @@ describe("other nodes reach both ends", () => {
     },
   );
 
-  longTest("no address flaps when a third node dies that only one end watches", () => {
+  longTest("no address flaps when a third node dies that only one end monitors", () => {
     for (const seed of SEEDS) {
       const { cluster, third } = brokenPath(seed, 5);
       cluster.run(20_000);

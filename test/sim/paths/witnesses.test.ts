@@ -1,6 +1,6 @@
-/** Nodes that are permanently off count neither as witnesses of a failure nor as watchers of a holder. */
+/** Nodes that are permanently off count neither as witnesses of a failure nor as monitors of a holder. */
 import { describe, expect, test } from "@jest/globals";
-import { nodesWatchedBy } from "../../../speaker/layer2/node/watch-plan.ts";
+import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
@@ -97,11 +97,11 @@ describe("a node that died long ago", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  test("is not assigned as a watcher, so failover is fast even if all of the holder's watchers are dead", () => {
+  test("is not assigned as a monitor, so failover is fast even if all of the holder's monitors are dead", () => {
     const { cluster, holder, others } = settledCluster({ nodes: 6 });
     const peersOf = (node: string) => cluster.names.filter((name) => name !== node);
-    const watchers = others.filter((node) => nodesWatchedBy(node, peersOf(node)).has(holder));
-    dieLongAgo(cluster, watchers);
+    const monitors = others.filter((node) => nodesMonitoredBy(node, peersOf(node)).has(holder));
+    dieLongAgo(cluster, monitors);
     injectFault(cluster, "power", holder, FOR_LONG_MS);
     cluster.run(12_000);
     expect(cluster.invariants.longestGapMs).toBeLessThan(500);

@@ -27,10 +27,10 @@ test("stalls alone move no address", () => {
 
 test("an address that gets replies again within the grace period stays with its holder", () => {
   const { cluster, holder, others } = settledCluster({ nodes: 2, addresses: 80, hosts: false });
-  const [watcher] = cluster.processes.get(others[0] ?? "") ?? [];
+  const [monitor] = cluster.processes.get(others[0] ?? "") ?? [];
   cluster.network.unanswered.add(`${holder} ${ADDRESS}`);
-  for (let ms = 0; ms < 10_000 && watcher?.state.verdicts.size === 0; ms += 50) cluster.run(50);
-  expect(watcher?.state.verdicts.size).toBe(1);
+  for (let ms = 0; ms < 10_000 && monitor?.state.verdicts.size === 0; ms += 50) cluster.run(50);
+  expect(monitor?.state.verdicts.size).toBe(1);
   cluster.network.unanswered.clear();
   cluster.run(5_000);
   expect(cluster.moves).toEqual([]);

@@ -19,7 +19,7 @@ import type { Cluster } from "../world/cluster.ts";
 import { endpointsOn, nodeObject, SERVICE } from "../world/objects.ts";
 
 /** Tracks the longest time that a cache pointed to a non-announcing node while another node announced the address. */
-function watchCaches(cluster: Cluster): { readonly longestMs: number } {
+function trackCaches(cluster: Cluster): { readonly longestMs: number } {
   const seen = { longestMs: 0 };
   const since = new Map<string, number>();
   const check = (): void => {
@@ -48,7 +48,7 @@ describe("a planned move causes no client outage and no stale cache entry", () =
   test.each(["sigterm", "rolling-update"] as const)("%s", (fault: Fault) => {
     for (const seed of seeds) {
       const { cluster, holder } = settledCluster({ seed, ...MIXED });
-      const caches = watchCaches(cluster);
+      const caches = trackCaches(cluster);
       injectFault(cluster, fault, holder, 20_000);
       cluster.run(15_000);
       expect({ seed, outageMs: cluster.longestOutageMs }).toEqual({ seed, outageMs: 0 });
@@ -62,7 +62,7 @@ describe("a planned move causes no client outage and no stale cache entry", () =
   test("the holder goes out of service", () => {
     for (const seed of seeds) {
       const { cluster, holder } = settledCluster({ seed, ...MIXED });
-      const caches = watchCaches(cluster);
+      const caches = trackCaches(cluster);
       cluster.api.putNode(holder, nodeObject({ outOfService: true }));
       cluster.run(5_000);
       expect(cluster.holder(ADDRESS)).not.toBe(holder);
@@ -76,7 +76,7 @@ describe("a planned move causes no client outage and no stale cache entry", () =
     const { cluster, holder, others } = settledCluster(MIXED);
     setTrafficPolicy(cluster, "Local");
     cluster.run(1_000);
-    const caches = watchCaches(cluster);
+    const caches = trackCaches(cluster);
     cluster.api.putEndpoints(SERVICE, endpointsOn(others, [holder, ...others]));
     cluster.run(5_000);
     expect(cluster.holder(ADDRESS)).not.toBe(holder);

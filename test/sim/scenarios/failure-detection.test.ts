@@ -275,7 +275,7 @@ longTest("with nine nodes, each sends and receives about thirty probes a second"
   const { cluster } = settledCluster({ nodes: 9, addresses: 60, drift: 0 });
   const rate = measureProbeRate(cluster, 60_000);
   expect(rate).toBeGreaterThan(25);
-  // Thirty for watching, plus three keepalives for the eight peers and the gateway.
+  // Thirty for monitoring, plus three keepalives for the eight peers and the gateway.
   expect(rate).toBeLessThanOrEqual(33.5);
   expect(cluster.moves).toEqual([]);
 });

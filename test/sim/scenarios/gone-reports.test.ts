@@ -24,7 +24,7 @@ function reportsDuring(cluster: Cluster, forMs: number): readonly string[] {
 }
 
 describe("reports of gone peers", () => {
-  test("a dead holder is reported by its three watchers only", () => {
+  test("a dead holder is reported by its three monitors only", () => {
     const { cluster, holder } = settledCluster({ nodes: 8 });
     injectFault(cluster, "power", holder, FOR_LONG_MS);
     expect(reportsDuring(cluster, 1_000).map((report) => report.split(">")[1])).toEqual([holder, holder, holder]);

@@ -23,7 +23,7 @@ export interface WatchHooks {
   readonly onEnd: (failure: ReflectorFailure | undefined) => void;
 }
 
-interface Watcher {
+interface Monitor {
   readonly node: string;
   readonly kind: Kind;
   readonly hooks: WatchHooks;
@@ -76,7 +76,7 @@ export class SimApi {
   laggingMs = 0;
   /** When etcd was last restored. */
   restoredMs = Number.NEGATIVE_INFINITY;
-  #watchers: Watcher[] = [];
+  #monitors: Monitor[] = [];
   #settledMs = 0;
 
   readonly #timeline: Timeline;
@@ -211,22 +211,22 @@ export class SimApi {
 
   /** Opens a watch at a revision. The returned function closes it without notifying the client. */
   watch(node: string, kind: Kind, from: number, seconds: number, hooks: WatchHooks): () => void {
-    const watcher: Watcher = { node, kind, hooks, from, attached: false, open: true, lastAt: 0, pending: [] };
-    this.#watchers.push(watcher);
-    this.#timeline.after(1 + this.#random() * this.#options.latencyMsMax, () => this.#attach(watcher));
-    this.#timeline.afterQuiet(seconds * 1_000, () => this.#end(watcher, undefined));
-    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(watcher));
-    return () => this.#drop(watcher);
+    const monitor: Monitor = { node, kind, hooks, from, attached: false, open: true, lastAt: 0, pending: [] };
+    this.#monitors.push(monitor);
+    this.#timeline.after(1 + this.#random() * this.#options.latencyMsMax, () => this.#attach(monitor));
+    this.#timeline.afterQuiet(seconds * 1_000, () => this.#end(monitor, undefined));
+    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(monitor));
+    return () => this.#drop(monitor);
   }
 
   /** Updates the open watches after the server, or a path to it, has gone down or come back. */
   settleConnections(): void {
     this.#settledMs = this.#timeline.now;
-    for (const watcher of [...this.#watchers]) {
-      if (!this.up) this.#end(watcher, UNANSWERED);
-      else if (!this.reaches(watcher.node)) continue;
-      else if (!watcher.attached) this.#attach(watcher);
-      else while (watcher.open && watcher.pending.length > 0) this.#arrive(watcher);
+    for (const monitor of [...this.#monitors]) {
+      if (!this.up) this.#end(monitor, UNANSWERED);
+      else if (!this.reaches(monitor.node)) continue;
+      else if (!monitor.attached) this.#attach(monitor);
+      else while (monitor.open && monitor.pending.length > 0) this.#arrive(monitor);
     }
   }
 
@@ -238,29 +238,29 @@ export class SimApi {
     this.restoredMs = this.#timeline.now;
     this.store.rollBack(Math.min(revision, this.revision));
     if (!breaksConnections) return;
-    for (const watcher of [...this.#watchers]) this.#end(watcher, UNANSWERED);
+    for (const monitor of [...this.#monitors]) this.#end(monitor, UNANSWERED);
   }
 
   /** The node's current watches stay open but deliver nothing more. Its calls and new watches still work. */
   stallWatches(node: string): void {
-    for (const watcher of this.#watchers) if (watcher.node === node) watcher.from = Number.POSITIVE_INFINITY;
+    for (const monitor of this.#monitors) if (monitor.node === node) monitor.from = Number.POSITIVE_INFINITY;
   }
 
   /** Drops the node's open connections without notifying either end, as a stateful router may. */
   loseConnections(node: string): void {
-    this.#watchers = this.#watchers.filter((other) => other.node !== node);
+    this.#monitors = this.#monitors.filter((other) => other.node !== node);
   }
 
-  #attach(watcher: Watcher): void {
-    if (!watcher.open || watcher.attached) return;
+  #attach(monitor: Monitor): void {
+    if (!monitor.open || monitor.attached) return;
     if (!this.up) {
-      this.#end(watcher, UNANSWERED);
+      this.#end(monitor, UNANSWERED);
       return;
     }
     // A connection that is never established reports no error. The client gives up when its Lease renewal fails.
-    if (!this.reaches(watcher.node)) return;
-    watcher.attached = true;
-    for (const change of this.store.since(watcher.kind, watcher.from)) this.#send(watcher, change);
+    if (!this.reaches(monitor.node)) return;
+    monitor.attached = true;
+    for (const change of this.store.since(monitor.kind, monitor.from)) this.#send(monitor, change);
   }
 
   #publish(change: Change): void {
@@ -271,50 +271,50 @@ export class SimApi {
       change.key,
       stableStringify(writtenBySpeaker(change)),
     );
-    for (const watcher of this.#watchers) {
-      if (watcher.attached && watcher.kind === change.kind) this.#send(watcher, change);
+    for (const monitor of this.#monitors) {
+      if (monitor.attached && monitor.kind === change.kind) this.#send(monitor, change);
     }
   }
 
   /** A watch opened above the server's revision gets nothing until the revision catches up. */
-  #send(watcher: Watcher, change: Change): void {
-    if (change.revision <= watcher.from) return;
-    watcher.from = change.revision;
+  #send(monitor: Monitor, change: Change): void {
+    if (change.revision <= monitor.from) return;
+    monitor.from = change.revision;
     const type = change.value === undefined ? "DELETED" : "MODIFIED";
-    this.#deliver(watcher, { type, object: itemOf(change), resourceVersion: String(change.revision) });
+    this.#deliver(monitor, { type, object: itemOf(change), resourceVersion: String(change.revision) });
   }
 
-  #bookmark(watcher: Watcher): void {
-    if (!watcher.open) return;
-    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(watcher));
-    if (!watcher.attached || this.revision < watcher.from) return;
-    watcher.from = this.revision;
-    this.#deliver(watcher, { type: "BOOKMARK", object: null, resourceVersion: String(this.revision) });
+  #bookmark(monitor: Monitor): void {
+    if (!monitor.open) return;
+    this.#timeline.afterQuiet(BOOKMARK_MS, () => this.#bookmark(monitor));
+    if (!monitor.attached || this.revision < monitor.from) return;
+    monitor.from = this.revision;
+    this.#deliver(monitor, { type: "BOOKMARK", object: null, resourceVersion: String(this.revision) });
   }
 
-  #deliver(watcher: Watcher, event: WatchEvent): void {
+  #deliver(monitor: Monitor, event: WatchEvent): void {
     const lag = 1 + this.#random() * this.#options.watchLagMsMax + this.laggingMs * this.#random();
-    watcher.lastAt = Math.max(watcher.lastAt, this.#timeline.now + lag);
-    watcher.pending.push(event);
-    this.#timeline.after(watcher.lastAt - this.#timeline.now, () => this.#arrive(watcher));
+    monitor.lastAt = Math.max(monitor.lastAt, this.#timeline.now + lag);
+    monitor.pending.push(event);
+    this.#timeline.after(monitor.lastAt - this.#timeline.now, () => this.#arrive(monitor));
   }
 
-  #arrive(watcher: Watcher): void {
-    if (!watcher.open || !this.reaches(watcher.node)) return;
-    const event = watcher.pending.shift();
-    if (event !== undefined) watcher.hooks.onEvent(event);
+  #arrive(monitor: Monitor): void {
+    if (!monitor.open || !this.reaches(monitor.node)) return;
+    const event = monitor.pending.shift();
+    if (event !== undefined) monitor.hooks.onEvent(event);
   }
 
-  #end(watcher: Watcher, failure: ReflectorFailure | undefined): void {
-    if (!watcher.open) return;
-    this.#drop(watcher);
+  #end(monitor: Monitor, failure: ReflectorFailure | undefined): void {
+    if (!monitor.open) return;
+    this.#drop(monitor);
     // A node that cannot be reached does not learn that the connection ended.
-    if (!this.cutOff.has(watcher.node) && !this.away.has(watcher.node)) watcher.hooks.onEnd(failure);
+    if (!this.cutOff.has(monitor.node) && !this.away.has(monitor.node)) monitor.hooks.onEnd(failure);
   }
 
-  #drop(watcher: Watcher): void {
-    watcher.open = false;
-    this.#watchers = this.#watchers.filter((other) => other !== watcher);
+  #drop(monitor: Monitor): void {
+    monitor.open = false;
+    this.#monitors = this.#monitors.filter((other) => other !== monitor);
   }
 }
 

@@ -33,13 +33,13 @@ afterAll(async () => {
 /** The peer's verdicts within three seconds after the bond starts replying from the other MAC. */
 async function verdicts(bondMacs: readonly string[]): Promise<readonly string[]> {
   const node = { node: "a", mac: NODE_MAC, bondMacs, address4: "192.0.2.1", linkLocal: "" };
-  const plan = { ...node, vips: [VIP4, VIP4_B], watched: true, isVoter: true, reportedUsGone: false };
+  const plan = { ...node, vips: [VIP4, VIP4_B], monitored: true, isVoter: true, reportedUsGone: false };
   const segment: SegmentPlan = { interface: "eth0", address4: "192.0.2.9", linkLocal: "", targets: [plan] };
-  peer.send(JSON.stringify({ type: "watch", plan: { segments: [] } }));
+  peer.send(JSON.stringify({ type: "probe-plan", plan: { segments: [] } }));
   // If this plan arrived in the same loop iteration as the next, it would be skipped and the target would not be reset.
   await sleep(200);
   const before = peer.messages.length;
-  peer.send(JSON.stringify({ type: "watch", plan: { segments: [segment] } }));
+  peer.send(JSON.stringify({ type: "probe-plan", plan: { segments: [segment] } }));
   await peer.waitFor((message) => message.type === "peer-reached", before);
   await sleep(2_000);
   const from = peer.messages.length;

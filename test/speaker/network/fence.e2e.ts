@@ -68,10 +68,10 @@ describe("fencing", () => {
 
   const PEER = { node: "b", mac: "02:00:00:00:00:dd", address4: "192.0.2.77", linkLocal: "", vips: [] };
   /** Sets the peers, so that the test host counts as a cluster node. Without arguments there are none. */
-  const watch = (...peers: readonly (typeof PEER)[]) => {
-    const targets = peers.map((one) => ({ ...one, watched: false, isVoter: true, reportedUsGone: false }));
+  const setTargets = (...peers: readonly (typeof PEER)[]) => {
+    const targets = peers.map((one) => ({ ...one, monitored: false, isVoter: true, reportedUsGone: false }));
     sendToWorker({
-      type: "watch",
+      type: "probe-plan",
       plan: { segments: [{ interface: "eth0", address4: "192.0.2.1", linkLocal: "", targets }] },
     });
   };
@@ -80,7 +80,7 @@ describe("fencing", () => {
 
   test("frozen while a peer announced one address: drops only that address, until a new table", async () => {
     const firstMessage = agent.messages.length;
-    watch(PEER);
+    setTargets(PEER);
     await sleep(50);
     await frozen(1000, () => testHost.send(announced(VIP4, PEER.mac)));
     const lost = await agent.waitFor((m) => m.type === "lost", firstMessage);
@@ -89,13 +89,13 @@ describe("fencing", () => {
     expect(await requestArp(VIP4_B)).toHaveLength(1);
     await hold(ALL);
     expect(await requestArp(VIP4)).toHaveLength(1);
-    watch();
+    setTargets();
   });
 
   test("frozen while a foreign host announced all addresses: keeps them and reports the host to the main thread", async () => {
     const firstMessage = agent.messages.length;
     const foreignMac = "02:00:00:00:00:ee";
-    watch(PEER);
+    setTargets(PEER);
     await sleep(50);
     await frozen(1000, () => {
       for (const address of [VIP4, VIP4_B]) testHost.send(announced(address, foreignMac));
@@ -110,7 +110,7 @@ describe("fencing", () => {
       ]),
     );
     expect(agent.messages.slice(firstMessage).filter((m) => m.type === "lost" || m.type === "fenced")).toEqual([]);
-    watch();
+    setTargets();
   });
 
   test("frozen with more frames than the queue holds: fenced, until resumed", async () => {
@@ -158,7 +158,7 @@ describe("fencing", () => {
   });
 
   test("withdraws on its own for a peer's announcement only while the main thread is blocked", async () => {
-    watch(PEER);
+    setTargets(PEER);
     // Wait until the address is no longer new. Until then its previous holder may still announce it.
     await sleep(1_600);
     const announcement = announced(VIP4, PEER.mac);
@@ -176,7 +176,7 @@ describe("fencing", () => {
     expect(lost).toMatchObject({ addresses: [{ address: VIP4, mac: PEER.mac }] });
     await hold(ALL);
     expect(await requestArp(VIP4)).toHaveLength(1);
-    watch();
+    setTargets();
   });
 });
 

@@ -115,7 +115,7 @@ describe("the alarm (a broadcast probe)", () => {
     expect(segment.verdicts.map(({ kind }) => kind)).toEqual(["gone"]);
   });
 
-  test("only the three watchers broadcast; nodes that react to an alarm use unicast", () => {
+  test("only the three monitors broadcast; nodes that react to an alarm use unicast", () => {
     const { segment, silent } = createSegment({ targets: bystander });
     segment.run(3_000);
     silent.add("a");
@@ -129,7 +129,7 @@ describe("the alarm (a broadcast probe)", () => {
 });
 
 describe("the witnesses of a burst", () => {
-  const known = [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
+  const known = [targetPlan("a", { vips: TARGETS, monitored: true }), targetPlan("b"), GATEWAY];
   const probesTo = (node: string, { probes }: ReturnType<typeof createSegment>["segment"]) =>
     probes.filter(({ probe }) => probe.address === targetPlan(node).address4).length;
 

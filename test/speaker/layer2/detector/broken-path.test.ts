@@ -4,7 +4,7 @@
 import { expect, test } from "@jest/globals";
 import { createSegment, GATEWAY, planOf, type SimulatedSegment, TARGETS, targetPlan } from "./simulated-segment.ts";
 
-/** This node does not watch the peer, so it would normally probe it only after three seconds. */
+/** This node does not monitor the peer, so it would normally probe it only after three seconds. */
 function plan(doubted: boolean) {
   return planOf(targetPlan("a", { vips: TARGETS, reportedUsGone: doubted }), targetPlan("b"), GATEWAY);
 }

@@ -71,7 +71,7 @@ describe("becoming isolated", () => {
 
   test("is not reported after three seconds without replies, as when a switch relearns its table", () => {
     const { segment, silent } = allUnresponsive({
-      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+      targets: [targetPlan("a", { vips: TARGETS, monitored: true }), targetPlan("b")],
     });
     segment.run(2_900);
     silent.clear();
@@ -106,7 +106,7 @@ describe("does not report isolation", () => {
 
   test("for time in which this node was stalled", () => {
     const { segment, sinceMs } = allUnresponsive({
-      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+      targets: [targetPlan("a", { vips: TARGETS, monitored: true }), targetPlan("b")],
     });
     segment.run(2_500);
     segment.stall(60_000);
@@ -122,7 +122,7 @@ describe("does not report isolation", () => {
 
   test("for the time by which a step was late", () => {
     const { segment } = allUnresponsive({
-      targets: [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b")],
+      targets: [targetPlan("a", { vips: TARGETS, monitored: true }), targetPlan("b")],
     });
     segment.run(2_500);
     segment.stall(10_000);
@@ -130,7 +130,7 @@ describe("does not report isolation", () => {
     expect(segment.connectivityReports).toHaveLength(1);
   });
 
-  longTest("in an hour at 20 % loss each way while watching a holder", () => {
+  longTest("in an hour at 20 % loss each way while monitoring a holder", () => {
     const { segment } = createSegment({ loss: 0.2 });
     segment.run(3_600_000);
     expect(segment.connectivityReports.map(({ connected }) => connected)).toEqual([true]);

@@ -27,10 +27,10 @@ describe("in steady state", () => {
   });
 
   test("sends the probes for all targets in one tick, whenever each became a holder", () => {
-    const a = targetPlan("a", { vips: TARGETS, watched: true });
+    const a = targetPlan("a", { vips: TARGETS, monitored: true });
     const { segment } = createSegment({ targets: [a, targetPlan("b"), GATEWAY] });
     segment.run(1_037);
-    const b = targetPlan("b", { vips: ["10.0.0.200"], watched: true });
+    const b = targetPlan("b", { vips: ["10.0.0.200"], monitored: true });
     const defaultReply = segment.answer;
     segment.answer = (probe) => (b.vips.includes(probe.address) ? b.mac : defaultReply(probe));
     segment.input({ type: "plan", plan: planOf(a, b, GATEWAY) });
@@ -45,7 +45,7 @@ describe("in steady state", () => {
   test("accepts replies from any bond member MAC listed in the target's Lease (balance-alb)", () => {
     const other = "02:00:00:00:00:bb";
     for (const bondMacs of [[other], []]) {
-      const targets = [targetPlan("a", { vips: TARGETS, watched: true, bondMacs }), targetPlan("b"), GATEWAY];
+      const targets = [targetPlan("a", { vips: TARGETS, monitored: true, bondMacs }), targetPlan("b"), GATEWAY];
       const { segment } = createSegment({ targets });
       segment.run(5_000);
       const defaultReply = segment.answer;
@@ -62,7 +62,7 @@ describe("in steady state", () => {
     expect(probe).toMatchObject({ source: "fe80::9", destination: "fe80::97", mac: macOf("a") });
   });
 
-  test("probes unwatched targets once for a VIP, then for their node address every three seconds", () => {
+  test("probes unmonitored targets once for a VIP, then for their node address every three seconds", () => {
     const { segment } = createSegment({ targets: [targetPlan("a", { vips: TARGETS }), targetPlan("b")] });
     segment.run(60_000);
     expect(segment.probes.length).toBeLessThanOrEqual(44);
@@ -110,7 +110,7 @@ describe("verdicts", () => {
       node: "a",
       interface: "eth0",
       kind: "gone",
-      isWatcher: true,
+      isMonitor: true,
       sinceLastReplyMs: expect.closeTo(340, 0),
       addresses: TARGETS,
       reachableVoters: 3,
@@ -139,7 +139,7 @@ describe("verdicts", () => {
 
   test("silent: a newly assigned address is reported only after it has missed probes", () => {
     const [first = "", second = ""] = TARGETS;
-    const before = targetPlan("a", { vips: [first, second], watched: true });
+    const before = targetPlan("a", { vips: [first, second], monitored: true });
     const { segment, silent } = createSegment({ targets: [before, targetPlan("b"), GATEWAY] });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);

@@ -5,9 +5,9 @@ import type {
   DetectorEffect,
   DetectorInput,
   DetectorProbe,
+  ProbePlan,
   TargetPlan,
   Verdict,
-  WatchPlan,
 } from "../../../../speaker/layer2/detector/types.ts";
 import { seededRandom } from "../../../seeded-random.ts";
 import { DetectorNode } from "../../../sim/detector/detector-node.ts";
@@ -18,10 +18,10 @@ export const macOf = (node: string): string => `02:00:00:00:00:${node.charCodeAt
 export function targetPlan(node: string, changes: Partial<TargetPlan> = {}): TargetPlan {
   const last = node.charCodeAt(0);
   const base = { node, mac: macOf(node), address4: `10.0.0.${last}`, linkLocal: `fe80::${last}` };
-  return { ...base, vips: [], watched: false, isVoter: true, reportedUsGone: false, ...changes };
+  return { ...base, vips: [], monitored: false, isVoter: true, reportedUsGone: false, ...changes };
 }
 
-export function planOf(...targets: readonly TargetPlan[]): WatchPlan {
+export function planOf(...targets: readonly TargetPlan[]): ProbePlan {
   return { segments: [{ interface: "eth0", address4: "10.0.0.9", linkLocal: "fe80::9", targets }] };
 }
 
@@ -121,7 +121,7 @@ export function createSegment(
   };
   const segment = new SimulatedSegment(seededRandom(options.seed ?? 1), answer);
   segment.loss = options.loss ?? 0;
-  const targets = options.targets ?? [targetPlan("a", { vips: TARGETS, watched: true }), targetPlan("b"), GATEWAY];
+  const targets = options.targets ?? [targetPlan("a", { vips: TARGETS, monitored: true }), targetPlan("b"), GATEWAY];
   segment.input({ type: "plan", plan: planOf(...targets) });
   return { segment, silent };
 }

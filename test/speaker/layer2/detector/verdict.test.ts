@@ -1,5 +1,5 @@
 /**
- * What happens to a verdict when the watch plan changes. An address newly recorded for the target has not been probed
+ * What happens to a verdict when the probe plan changes. An address newly recorded for the target has not been probed
  * under that record.
  */
 import { describe, expect, test } from "@jest/globals";
@@ -11,7 +11,7 @@ test("silent: an address omitted from the plan in its record's first second is n
   const follow = (targets: readonly string[]): void =>
     segment.input({
       type: "plan",
-      plan: planOf(targetPlan("a", { vips: targets, watched: true }), targetPlan("b"), GATEWAY),
+      plan: planOf(targetPlan("a", { vips: targets, monitored: true }), targetPlan("b"), GATEWAY),
     });
   segment.run(2_000);
   for (const address of TARGETS) silent.add(address);
@@ -33,11 +33,11 @@ describe("the first reply ends a reported verdict even if the detector dropped i
   const [first = "", second = "", ...more] = TARGETS;
   const holding = (targets: readonly string[]) => ({
     type: "plan" as const,
-    plan: planOf(targetPlan("a", { vips: targets, watched: true }), targetPlan("b"), GATEWAY),
+    plan: planOf(targetPlan("a", { vips: targets, monitored: true }), targetPlan("b"), GATEWAY),
   });
 
   function segmentWithVerdict(kind: "silent" | "gone") {
-    const targets = [targetPlan("a", { vips: [first, second], watched: true }), targetPlan("b"), GATEWAY];
+    const targets = [targetPlan("a", { vips: [first, second], monitored: true }), targetPlan("b"), GATEWAY];
     const { segment, silent } = createSegment({ targets });
     segment.run(2_000);
     for (const address of TARGETS) silent.add(address);

@@ -48,17 +48,19 @@ test("a VirtualIP event affects only that address, and evaluates no nodes", () =
   expect(state.placements.get(ADDRESS)?.candidates).toBe(warm.placements.get(LAST)?.candidates);
 });
 
-test("with over a hundred addresses, changes within 4 ms share one watch plan", () => {
+test("with over a hundred addresses, changes within 4 ms share one probe plan", () => {
   const remove = (name: string): SpeakerInput[] => [{ type: "virtual-ip", name, vip: undefined }];
-  const watchedCounts = ({ effects }: SpeakerStep) =>
+  const monitoredCounts = ({ effects }: SpeakerStep) =>
     effects
-      .flatMap((effect) => (effect.type === "worker" && effect.message.type === "watch" ? [effect.message.plan] : []))
+      .flatMap((effect) =>
+        effect.type === "worker" && effect.message.type === "probe-plan" ? [effect.message.plan] : [],
+      )
       .map(({ segments }) => segments[0]?.targets.map(({ vips }) => vips.length));
   const first = stepSpeaker(SETTLED, remove(ADDRESS), 2_100);
   const second = stepSpeaker(first.state, remove(LAST), 2_103);
   expect(second.wakeAt).toBe(2_104);
   const third = stepSpeaker(second.state, [{ type: "tick" }], 2_104);
-  expect([first, second, third].map(watchedCounts)).toEqual([[], [], [[148]]]);
+  expect([first, second, third].map(monitoredCounts)).toEqual([[], [], [[148]]]);
 });
 
 test("a verdict runs only the elections of that node's addresses", () => {

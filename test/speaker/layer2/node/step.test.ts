@@ -36,7 +36,14 @@ describe("messages to the worker", () => {
   });
 
   test("sends the interfaces to listen on, then the table, then the announcements", () => {
-    expect(names(HOLDING.effects)).toEqual(["node-info", "listen", "table", "announce", "started-announcing", "watch"]);
+    expect(names(HOLDING.effects)).toEqual([
+      "node-info",
+      "listen",
+      "table",
+      "announce",
+      "started-announcing",
+      "probe-plan",
+    ]);
     expect(HOLDING.effects[2]).toMatchObject({
       message: { generation: 1, entries: [{ address: ADDRESS, interface: "eth0" }] },
     });
@@ -76,7 +83,7 @@ describe("messages to the worker", () => {
       { type: "worker", message: { type: "listen", interfaces: [] } },
       { type: "worker", message: { type: "table", generation: 2, entries: [] } },
       { type: "stopped-announcing", reason: "deleted" },
-      { type: "worker", message: { type: "watch", plan: { segments: [] } } },
+      { type: "worker", message: { type: "probe-plan", plan: { segments: [] } } },
     ]);
     expect([gone.state.addresses.size, gone.state.placements.size, gone.state.vipNames.size]).toEqual([0, 0, 0]);
   });
@@ -92,7 +99,7 @@ describe("messages to the worker", () => {
 
   test("a new address begins with its newest state", () => {
     const both = run(STARTUP_INPUTS, [vipEvent(record("n1", 3)), vipEvent(record("n2", 4))]);
-    expect(names(both.effects)).toEqual(["listen", "watch"]);
+    expect(names(both.effects)).toEqual(["listen", "probe-plan"]);
   });
 
   test("after a fence, sends an empty table, resumes, reads each record and announces the confirmed ones", () => {
@@ -157,7 +164,7 @@ describe("shutdown", () => {
       HOLDING.now + 1_008,
       worker({ type: "heard", address: ADDRESS, interface: "eth0", mac: macOf("n2"), kind: "announcement" }),
     );
-    expect(names(heard.effects)).toEqual(["table", "stopped-announcing", "watch"]);
+    expect(names(heard.effects)).toEqual(["table", "stopped-announcing", "probe-plan"]);
     const silent = on(
       heard.state,
       HOLDING.now + 1_009,

@@ -13,7 +13,7 @@ const HELD = "10.0.0.100";
 const PEERS_VIP = "10.0.0.101";
 const PEER = { node: "n2", mac: "02:00:00:00:00:02", address4: "10.0.0.2", linkLocal: "" };
 const OTHER_MAC = "02:00:00:00:00:03";
-const TARGET = { ...PEER, vips: [PEERS_VIP], watched: true, isVoter: true, reportedUsGone: false };
+const TARGET = { ...PEER, vips: [PEERS_VIP], monitored: true, isVoter: true, reportedUsGone: false };
 const SEGMENT = { interface: "eth0", address4: "10.0.0.1", linkLocal: "", targets: [TARGET] };
 
 /** A worker that has held one address, and probed a peer for another, for two seconds. */
@@ -28,7 +28,7 @@ class TestWorker implements WorkerIo {
   readonly messages: ToWorker[] = [
     { type: "listen", interfaces: ["eth0"], addresses: [HELD, PEERS_VIP] },
     { type: "table", generation: 1, entries: [{ address: HELD, interface: "eth0" }] },
-    { type: "watch", plan: { segments: [SEGMENT] } },
+    { type: "probe-plan", plan: { segments: [SEGMENT] } },
   ];
   readonly now = () => this.time;
   readonly post = (message: FromWorker) => void this.posted.push(message);
@@ -135,7 +135,7 @@ describe("a probe does not count as lost", () => {
     expect(worker.postedTypes).toContain("verdict");
   });
 
-  /** When the verdict comes if the peer dies `diesAfterMs` into a second, and the worker stalls after the next probe. */
+  /** When the verdict comes if the peer dies `diesAfterMs` into a second, and the worker then stalls. */
   function verdictMs(diesAfterMs: number, stallMs: number, dropped: number): number {
     const worker = new TestWorker();
     worker.run(diesAfterMs);
@@ -178,7 +178,7 @@ describe("a flood causes ten reports a second", () => {
   test("of replies from a node that has taken over", () => {
     const worker = new TestWorker();
     const third = { ...TARGET, node: "n3", mac: OTHER_MAC, address4: "10.0.0.3", vips: [] };
-    worker.messages.push({ type: "watch", plan: { segments: [{ ...SEGMENT, targets: [TARGET, third] }] } });
+    worker.messages.push({ type: "probe-plan", plan: { segments: [{ ...SEGMENT, targets: [TARGET, third] }] } });
     worker.isPeerUp = false;
     worker.run(500);
     worker.posted = [];

@@ -1,17 +1,17 @@
 /**
- * Builds the watch plan: which hosts this node's failure detector probes (detector/detector.ts).
+ * Builds the probe plan: which hosts this node's failure detector probes (detector/detector.ts).
  *
- * The speakers on an L2 segment form a ring, ordered by a hash of their names, and each is watched (probed
- * continuously) by the three that follow it. So every node watches three and is watched by three, however many nodes
+ * The speakers on an L2 segment form a ring, ordered by a hash of their names, and each is monitored (probed
+ * continuously) by the three that follow it. So every node monitors three and is monitored by three, however many nodes
  * and addresses there are.
  *
- * Only voters serve as watchers. A non-voter might be switched off, so it cannot be relied on to watch.
+ * Only voters serve as monitors, because a non-voter might be switched off.
  *
- * Without a ring, each holder's three watchers could be chosen by hashing pairs of node names. That would limit the
- * probes that a holder receives, but one node could end up watching many holders.
+ * Without a ring, each holder's three monitors could be chosen by hashing pairs of node names. That would limit the
+ * probes that a holder receives, but one node could end up monitoring many holders.
  *
  * For 10 s after speakers leave the layer 2 group, and during a rollback to a version without it, the ring includes
- * speakers that do not probe. If a holder's three watchers are all among them, only Lease expiry reveals its death. The
+ * speakers that do not probe. If a holder's three monitors are all among them, only Lease expiry reveals its death. The
  * same holds for 2 s after an interface is added to a pool's `l2.interfaces`.
  */
 
@@ -19,22 +19,22 @@ import type { NodeInterface } from "../candidates/interfaces.ts";
 import { sharesSegment } from "../candidates/interfaces.ts";
 import type { Placement } from "../candidates/placement.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
-import type { SegmentPlan, TargetPlan, WatchPlan } from "../detector/types.ts";
+import type { ProbePlan, SegmentPlan, TargetPlan } from "../detector/types.ts";
 import type { AddressState } from "../election/state.ts";
 import { probeablePeerAddresses } from "../peers/kernel-address.ts";
 import { pathKey } from "../peers/path.ts";
 import { TIMES } from "../times.ts";
 import type { SpeakerState } from "./state.ts";
 
-export const WATCHERS_PER_NODE = 3;
+export const MONITORS_PER_NODE = 3;
 /**
- * The most non-voters that one node watches. If all other nodes lost the API server, they would stop renewing their
- * Leases and become non-voters. Without a limit, the last voter would then watch every holder.
+ * The most non-voters that one node monitors. If all other nodes lost the API server, they would stop renewing their
+ * Leases and become non-voters. Without a limit, the last voter would then monitor every holder.
  */
-export const MAX_WATCHED_NON_VOTERS = 3;
+export const MAX_MONITORED_NON_VOTERS = 3;
 
 interface TimedPlan {
-  readonly plan: WatchPlan;
+  readonly plan: ProbePlan;
   /**
    * When the plan must be recomputed; Infinity if never. A new holder is not probed during a grace period, which gives
    * it time to start replying, and this is when the next such period ends.
@@ -54,7 +54,7 @@ interface HolderAddresses {
 }
 
 /** Builds the plan from the current records, Leases and interfaces. `now` is in monotonic milliseconds. */
-export function buildWatchPlan(state: SpeakerState, now: number): TimedPlan {
+export function buildProbePlan(state: SpeakerState, now: number): TimedPlan {
   let wakeAt = Number.POSITIVE_INFINITY;
   const held = new Map<string, HolderAddresses>();
   for (const name of [...state.addresses.keys()].sort()) {
@@ -131,7 +131,7 @@ function planSegments(state: SpeakerState, held: readonly HolderAddresses[]): re
 function planSegment(state: SpeakerState, own: NodeInterface, held: readonly HolderAddresses[]): SegmentPlan {
   const holdersHere = held.filter((holder) => holder.interface === own.name);
   const holdersByHost = new Map(holdersHere.map((holder) => [`${holder.node} ${holder.mac}`, holder]));
-  const hosts = new Map<string, Omit<TargetPlan, "watched">>();
+  const hosts = new Map<string, Omit<TargetPlan, "monitored">>();
   for (const [node, peer] of state.peers) {
     const interfaces = peer.speaker?.interfaces ?? [];
     const hostsBefore = hosts.size;
@@ -170,11 +170,11 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const voters = new Set(all.filter((host) => host.isVoter).map((host) => host.node));
   const nonVotingHolders = all.filter((host) => host.vips.length > 0 && !voters.has(host.node));
   const nonVoters = new Set(nonVotingHolders.map((host) => host.node));
-  const watched = nodesWatchedBy(state.node, [...voters], [...nonVoters]);
+  const monitored = nodesMonitoredBy(state.node, [...voters], [...nonVoters]);
   const plans = all.map((host) => ({
     ...host,
-    watched: watched.has(host.node),
-    ...(state.probesAllPeers && watched.has(host.node) ? { probesNodeAddress: true } : {}),
+    monitored: monitored.has(host.node),
+    ...(state.probesAllPeers && monitored.has(host.node) ? { probesNodeAddress: true } : {}),
   }));
   const gateway = state.gateways.get(own.name);
   return {
@@ -187,29 +187,29 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
 
 /** A gateway is not a node, so its name is "". Its replies prove that this node's own link works. */
 function gatewayPlan(gateway: { readonly address4: string; readonly linkLocal: string }): TargetPlan {
-  return { node: "", mac: "", ...gateway, vips: [], watched: false, isVoter: true, reportedUsGone: false };
+  return { node: "", mac: "", ...gateway, vips: [], monitored: false, isVoter: true, reportedUsGone: false };
 }
 
 /**
- * The nodes that `node` watches: the three voters before it in the ring, and the non-voters that lie between. Each
- * non-voter is thus watched by the three voters that follow it. `voters` does not include `node` itself.
+ * The nodes that `node` monitors: the three voters before it in the ring, and the non-voters that lie between. Each
+ * non-voter is thus monitored by the three voters that follow it. `voters` does not include `node` itself.
  */
-export function nodesWatchedBy(
+export function nodesMonitoredBy(
   node: string,
   voters: readonly string[],
   nonVoters: readonly string[] = [],
 ): ReadonlySet<string> {
   const ring = rendezvousOrder("ring", [...voters, ...nonVoters, node]);
   const nonVoterSet = new Set(nonVoters);
-  const watched = new Set<string>();
-  let [steps, nonVotersWatched] = [0, 0];
+  const monitored = new Set<string>();
+  let [steps, nonVotersMonitored] = [0, 0];
   const ownIndex = ring.indexOf(node);
-  for (let back = 1; back < ring.length && steps < WATCHERS_PER_NODE; back++) {
+  for (let back = 1; back < ring.length && steps < MONITORS_PER_NODE; back++) {
     const member = ring.at(ownIndex - back) as string;
     if (!nonVoterSet.has(member)) steps += 1;
-    else if (nonVotersWatched < MAX_WATCHED_NON_VOTERS) nonVotersWatched += 1;
+    else if (nonVotersMonitored < MAX_MONITORED_NON_VOTERS) nonVotersMonitored += 1;
     else continue;
-    watched.add(member);
+    monitored.add(member);
   }
-  return watched;
+  return monitored;
 }

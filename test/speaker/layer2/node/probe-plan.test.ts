@@ -1,13 +1,13 @@
-/** Which peers a node's failure detector watches, derived from the state of a complete speaker. */
+/** Which peers a node's failure detector monitors, derived from the state of a complete speaker. */
 import { describe, expect, test } from "@jest/globals";
 import { initialSpeakerState } from "../../../../speaker/layer2/node/initial-state.ts";
+import {
+  MAX_MONITORED_NON_VOTERS,
+  MONITORS_PER_NODE,
+  nodesMonitoredBy,
+} from "../../../../speaker/layer2/node/probe-plan.ts";
 import type { SpeakerInput } from "../../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../../speaker/layer2/node/step.ts";
-import {
-  MAX_WATCHED_NON_VOTERS,
-  nodesWatchedBy,
-  WATCHERS_PER_NODE,
-} from "../../../../speaker/layer2/node/watch-plan.ts";
 import { Cluster } from "../../../sim/world/cluster.ts";
 import {
   endpointsOn,
@@ -20,22 +20,22 @@ import {
   virtualIP,
 } from "../../../sim/world/objects.ts";
 
-describe("the ring of watchers", () => {
+describe("the ring of monitors", () => {
   test.each([2, 3, 4, 30, 300])(
-    "with %i nodes, each watches and is watched by three, or by all others if there are fewer",
+    "with %i nodes, each monitors and is monitored by three, or by all others if there are fewer",
     (count) => {
       const names = Array.from({ length: count }, (_, index) => `node-${index}`);
-      const watchers = new Map<string, number>(names.map((name) => [name, 0]));
+      const monitors = new Map<string, number>(names.map((name) => [name, 0]));
       for (const name of names) {
-        const watched = nodesWatchedBy(
+        const monitored = nodesMonitoredBy(
           name,
           names.filter((other) => other !== name),
         );
-        expect(watched.size).toBe(Math.min(WATCHERS_PER_NODE, count - 1));
-        expect(watched.has(name)).toBe(false);
-        for (const one of watched) watchers.set(one, (watchers.get(one) ?? 0) + 1);
+        expect(monitored.size).toBe(Math.min(MONITORS_PER_NODE, count - 1));
+        expect(monitored.has(name)).toBe(false);
+        for (const one of monitored) monitors.set(one, (monitors.get(one) ?? 0) + 1);
       }
-      expect(new Set(watchers.values())).toEqual(new Set([Math.min(WATCHERS_PER_NODE, count - 1)]));
+      expect(new Set(monitors.values())).toEqual(new Set([Math.min(MONITORS_PER_NODE, count - 1)]));
     },
   );
 });
@@ -43,28 +43,28 @@ describe("the ring of watchers", () => {
 describe("the ring with non-members", () => {
   const names = Array.from({ length: 30 }, (_, index) => `node-${index}`);
   const [living, idle] = [names.slice(0, 12), names.slice(12)];
-  const watchedOf = (name: string, beside: readonly string[]) =>
-    nodesWatchedBy(
+  const monitoredOf = (name: string, beside: readonly string[]) =>
+    nodesMonitoredBy(
       name,
       living.filter((other) => other !== name),
       beside,
     );
 
-  test.each(idle)("%s is watched by three members", (one) => {
-    expect(living.filter((name) => watchedOf(name, [one]).has(one))).toHaveLength(WATCHERS_PER_NODE);
+  test.each(idle)("%s is monitored by three members", (one) => {
+    expect(living.filter((name) => monitoredOf(name, [one]).has(one))).toHaveLength(MONITORS_PER_NODE);
   });
 
-  test("members watch each other as if the non-members did not exist", () => {
+  test("members monitor each other as if the non-members did not exist", () => {
     for (const name of living) {
-      const alone = watchedOf(name, []);
-      const both = watchedOf(name, idle);
+      const alone = monitoredOf(name, []);
+      const both = monitoredOf(name, idle);
       expect([...both].filter((one) => living.includes(one))).toEqual([...alone]);
-      expect(both.size).toBeLessThanOrEqual(WATCHERS_PER_NODE + MAX_WATCHED_NON_VOTERS);
+      expect(both.size).toBeLessThanOrEqual(MONITORS_PER_NODE + MAX_MONITORED_NON_VOTERS);
     }
   });
 
-  test("a sole member watches three of many non-members", () => {
-    expect(nodesWatchedBy("node-0", [], idle).size).toBe(MAX_WATCHED_NON_VOTERS);
+  test("a sole member monitors three of many non-members", () => {
+    expect(nodesMonitoredBy("node-0", [], idle).size).toBe(MAX_MONITORED_NON_VOTERS);
   });
 });
 
@@ -76,9 +76,9 @@ describe("a speaker's plan when some nodes are down", () => {
     cluster.run(8_000);
     end(cluster, "n5");
     cluster.run(20_000);
-    const { text } = cluster.processes.get("n1")?.[0]?.state.sentWatchPlan ?? {};
+    const { text } = cluster.processes.get("n1")?.[0]?.state.sentProbePlan ?? {};
     const { targets } = JSON.parse(text ?? "").segments[0];
-    return (targets as readonly { node: string; isVoter: boolean; watched: boolean }[]).filter(
+    return (targets as readonly { node: string; isVoter: boolean; monitored: boolean }[]).filter(
       (one) => one.node !== "",
     );
   }
@@ -89,7 +89,7 @@ describe("a speaker's plan when some nodes are down", () => {
     ["a node without carrier on this segment", (cluster: Cluster, node: string) => cluster.unplug(node)],
   ])("%s is still a target, but does not count and is not in the ring", (_, end) => {
     const targets = planAfter(end);
-    expect(targets.map((one) => [one.node, one.isVoter, one.watched])).toEqual(
+    expect(targets.map((one) => [one.node, one.isVoter, one.monitored])).toEqual(
       NAMES.slice(1).map((node) => [node, node !== "n5", node !== "n5"]),
     );
   });
@@ -103,9 +103,9 @@ describe("a speaker's plan when some nodes are down", () => {
 describe("the plan of a speaker", () => {
   const cluster = new Cluster({ nodes: 3, addresses: 4 });
   cluster.run(8_000);
-  const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.sentWatchPlan.text ?? "{}");
+  const planOf = (node: string) => JSON.parse(cluster.processes.get(node)?.[0]?.state.sentProbePlan.text ?? "{}");
 
-  test("the two other nodes probe each address of a node at the record's MAC, and no node watches itself", () => {
+  test("the two other nodes probe each address of a node at the record's MAC, and no node monitors itself", () => {
     for (const node of cluster.names) {
       const [segment] = planOf(node).segments;
       const held = cluster.names
@@ -116,13 +116,13 @@ describe("the plan of a speaker", () => {
       const peers = segment.targets.filter((one: { node: string }) => one.node !== "");
       expect(peers.map((one: { node: string }) => one.node)).toEqual(cluster.names.filter((other) => other !== node));
       expect(peers.map((one: { vips: string[] }) => one.vips)).toEqual(held);
-      expect(peers.every((one: { watched: boolean }) => one.watched)).toBe(true);
+      expect(peers.every((one: { monitored: boolean }) => one.monitored)).toBe(true);
     }
   });
 
   test("the gateway is a target without VIPs", () => {
     const gateway = planOf("n1").segments[0].targets.at(-1);
-    expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", vips: [], watched: false });
+    expect(gateway).toMatchObject({ node: "", address4: "10.0.0.254", vips: [], monitored: false });
   });
 });
 
@@ -148,7 +148,7 @@ describe("the plan for an interface without an IPv4 address or subnet", () => {
 
   interface Planned {
     readonly node: string;
-    readonly watched: boolean;
+    readonly monitored: boolean;
     readonly bondMacs: readonly string[];
   }
 
@@ -180,17 +180,17 @@ describe("the plan for an interface without an IPv4 address or subnet", () => {
     ];
     const first = stepSpeaker(initialSpeakerState(node, `i-${node}`, 0), inputs, 10);
     const { state } = stepSpeaker(first.state, [{ type: "tick" }], 2_000);
-    return JSON.parse(state.sentWatchPlan.text).segments.flatMap((one: { targets: readonly unknown[] }) => one.targets);
+    return JSON.parse(state.sentProbePlan.text).segments.flatMap((one: { targets: readonly unknown[] }) => one.targets);
   }
 
-  test("the ring has every node with the same interface name, and three of them watch the holder", () => {
+  test("the ring has every node with the same interface name, and three of them monitor the holder", () => {
     const others = NODES.filter((node) => node !== "n1");
     for (const node of NODES) {
       const targets = targetsOf(node, () => "eth0").map((one) => one.node);
       expect(targets).toEqual(NODES.filter((other) => other !== node));
     }
-    const watchers = others.filter((node) => targetsOf(node, () => "eth0").find((one) => one.node === "n1")?.watched);
-    expect(watchers).toHaveLength(WATCHERS_PER_NODE);
+    const monitors = others.filter((node) => targetsOf(node, () => "eth0").find((one) => one.node === "n1")?.monitored);
+    expect(monitors).toHaveLength(MONITORS_PER_NODE);
   });
 
   test("an alternative interface name matches too", () => {
