@@ -8,9 +8,8 @@ import {
 } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
+import { TAKE_OVER_MS } from "./timings.ts";
 
-/** A waiting process takes over a Lease once it has seen no renewal for this long. */
-export const TAKE_OVER_MS = 10_000;
 /**
  * The acting process removes `next-instance` after this time. Otherwise it might later hand the Lease to a process that
  * crashed while waiting. A process that is still waiting queues again at once. A rolling update normally needs the

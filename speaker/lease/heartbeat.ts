@@ -28,12 +28,10 @@ import { isRenewed, isSamePod, type SpeakerLease, type SpeakerNodeInfo } from ".
 import { addJitter, backoffMs } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
-import { hasUrgentNodeInfo, nextCall, shouldQueue, TAKE_OVER_MS } from "./heartbeat-next-call.ts";
+import { hasUrgentNodeInfo, nextCall, shouldQueue } from "./heartbeat-next-call.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatState, HeartbeatStep } from "./heartbeat-types.ts";
+import { RENEW_JITTER, RENEW_MS, TAKE_OVER_MS } from "./timings.ts";
 
-export const RENEW_MS = 3_000;
-/** Renewal times vary by ±20%, so that the speakers of a cluster do not synchronise. */
-const RENEW_JITTER = 0.2;
 export const REQUEST_TIMEOUT_MS = 2_000;
 /** A request with no outcome after this long counts as failed, even if the HTTP client never reports back. */
 const REQUEST_LOST_MS = 3_000;

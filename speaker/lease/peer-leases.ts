@@ -15,14 +15,8 @@ import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
 import { isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { WallMsOf } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
+import { LEASE_MISSED_MS, WATCH_OUTAGE_MS } from "./timings.ts";
 
-/** After this long without a renewal, at least one was missed (3 s plus 20% jitter, plus a second for delivery). */
-const LEASE_MISSED_MS = 4_600;
-/**
- * If our own renewal has not been seen for this long (one late renewal plus its timeout), the watch can no longer be
- * trusted.
- */
-const OUTAGE_MS = 6_000;
 /** If a successful renewal does not come through the watch within this time, the watch is dead. */
 export const WATCH_LAG_MAX_MS = 3_000;
 /** A MAC still counts as a peer's for this long after it was last listed in a Lease. */
@@ -189,9 +183,9 @@ export function estimateWallClocks({ self, peers }: PeersState, now: Now): WallM
   };
 }
 
-/** True if our own renewal has not come through the watch for OUTAGE_MS, or never has. */
+/** True if our own renewal has not come through the watch for WATCH_OUTAGE_MS, or never has. */
 export function isWatchOutage(state: PeersState, now: number): boolean {
-  return state.selfSeenMs === undefined || now - state.selfSeenMs > OUTAGE_MS;
+  return state.selfSeenMs === undefined || now - state.selfSeenMs > WATCH_OUTAGE_MS;
 }
 
 function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersState {
