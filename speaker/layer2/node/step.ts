@@ -35,18 +35,21 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   const placementUpdate = updatePlacements(step, state);
   state = updateSegmentNames(before, placementUpdate.state);
   state = updateScanTargets(state, now);
-  publishNodeInfo(step, state);
+  const nodeInfo = changedNodeInfo(before, state);
   const elected = electHolders(step, state, placementUpdate);
   state = syncWorker(step, elected.state, placementUpdate.probePlanStale || elected.probePlanStale);
-  resumeAfterFence(step);
+  if (state.generation === before.generation) resumeAfterFence(step);
   // During shutdown, the elections may just have handed the last address over to another node.
   state = continueShutdown(step, state, { shutdownRequested: false, events: [] });
   state = probeFreeAddresses(state, now, step.effects);
   const wakeAt = nextWakeAt(state, now);
-  return { state: { ...state, nextStepMs: wakeAt }, effects: step.effects, wakeAt };
+  // The node info goes first, so that a Lease write that a later effect causes already contains it.
+  const effects: SpeakerEffect[] =
+    nodeInfo === undefined ? step.effects : [{ type: "node-info", nodeInfo }, ...step.effects];
+  return { state: { ...state, nextStepMs: wakeAt }, effects, wakeAt };
 }
 
-/** What all phases of one step share. The phases add to `effects`. */
+/** What all phases of one step share. The phases append to `effects`, which are executed in that order. */
 interface Step {
   readonly before: SpeakerState;
   readonly batch: Batch;
@@ -86,24 +89,17 @@ function updatePlacements({ before, batch, now, effects }: Step, state: SpeakerS
   return { ...update, probePlanStale: update.names.length > 0 || listenSetChanged };
 }
 
-/** Updates the information about this node in its Lease, such as its interfaces and health, if that has changed. */
-function publishNodeInfo({ before, effects }: Step, state: SpeakerState): void {
-  const nodeInfo = changedNodeInfo(before, state);
-  if (nodeInfo !== undefined) effects.unshift({ type: "node-info", nodeInfo });
-}
-
 /** Runs the election of each affected address, and sends the worker the table of addresses to announce. */
-function electHolders(
-  { before, batch, now, effects }: Step,
-  state: SpeakerState,
-  placementUpdate: PlacementUpdate,
-): PhaseResult {
+function electHolders(step: Step, state: SpeakerState, placementUpdate: PlacementUpdate): PhaseResult {
+  const { before, batch, now, effects } = step;
   const view = buildView(state);
   const due = dueVipNames(state, view, [...batch.due, ...batch.inputs.keys()], placementUpdate.names, now);
   const elections = runElections({ ...state, view }, view, batch, due, placementUpdate.interfacesChanged, now);
   const { generation, table } = elections.state;
-  if (generation !== before.generation)
+  if (generation !== before.generation) {
     effects.push({ type: "worker", message: { type: "table", generation, entries: table } });
+    resumeAfterFence(step);
+  }
   effects.push(...elections.effects);
   return elections;
 }
@@ -157,15 +153,12 @@ function dueVipNames(
 }
 
 /**
- * Lets the worker resume after it has fenced itself. Its new table has only the addresses that this node is confirmed
+ * Lets the worker resume after it has fenced itself. If the step has a new table, this must come after it, and before
+ * the announcements, which a fenced worker cannot send. That table has only the addresses that this node is confirmed
  * to still hold. The rest are added as their VirtualIPs are read again from the API server.
  */
 function resumeAfterFence({ batch: { fence }, effects }: Step): void {
-  if (fence === undefined) return;
-  const tableIndex = effects.findIndex((effect) => effect.type === "worker" && effect.message.type === "table");
-  // Resume after the worker has the new table, and before the announcements, which it cannot send while fenced.
-  const insertAt = tableIndex < 0 ? effects.length : tableIndex + 1;
-  effects.splice(insertAt, 0, { type: "worker", message: { type: "resume", fence } });
+  if (fence !== undefined) effects.push({ type: "worker", message: { type: "resume", fence } });
 }
 
 /**
