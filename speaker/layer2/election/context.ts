@@ -6,6 +6,8 @@ import type { Effect, SpeakerView } from "./types.ts";
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
+const NO_TASK = { kind: "none" } as const;
+
 export interface ElectionContext {
   readonly state: Writable<AddressState>;
   readonly view: SpeakerView;
@@ -40,6 +42,16 @@ export function isDueElseWake(context: ElectionContext, atMs: number): boolean {
   if (context.now >= atMs) return true;
   scheduleWake(context, atMs);
   return false;
+}
+
+/** Ends the operation in progress. If it is a write, another may then start before its response arrives. */
+export function endTask(context: ElectionContext): void {
+  context.state.task = NO_TASK;
+}
+
+/** Ends a wait or a probe. A write cannot be cancelled, so it stays the task until its result is known. */
+export function endTaskUnlessWriting(context: ElectionContext): void {
+  if (context.state.task.kind !== "write") endTask(context);
 }
 
 /**
@@ -84,7 +96,7 @@ export function startAnnouncing(
     lastResort,
   };
   // The probe that follows an idle period is no longer needed.
-  state.task = { kind: "none" };
+  endTask(context);
   state.idleEndedMs = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
   if (epoch > state.reportedEpoch)

@@ -24,6 +24,8 @@ import { TIMES } from "../times.ts";
 import { advancePendingRead, releaseAddress, requestRead } from "./api-calls.ts";
 import {
   type ElectionContext,
+  endTask,
+  endTaskUnlessWriting,
   isDueElseWake,
   isRecordedHolder,
   isTakeOverUnrecorded,
@@ -106,7 +108,7 @@ function deactivate(context: ElectionContext): void {
   if (state.announcing !== undefined) stopAnnouncing(context, "lease-lost");
   if (isRecordedHolder(context) && state.record?.instance === context.view.instance)
     requestRead(context, "after-withdrawal");
-  if (state.task.kind !== "write") state.task = { kind: "none" };
+  endTaskUnlessWriting(context);
 }
 
 function processTimers(context: ElectionContext): void {
@@ -115,7 +117,7 @@ function processTimers(context: ElectionContext): void {
   if (state.skippedNodes.length > 0)
     state.skippedNodes = state.skippedNodes.filter((skipped) => !isDueElseWake(context, skipped.untilMs));
   if (state.task.kind === "probe" && isDueElseWake(context, state.task.sinceMs + TIMES.probeTimeoutMs))
-    state.task = { kind: "none" };
+    endTask(context);
   // Forget a foreign host that has not been seen using the address for a while.
   if (
     state.foreignHost !== undefined &&
@@ -153,7 +155,7 @@ function withdrawalReasonFor(exclusion: ExclusionReason | undefined): Withdrawal
  */
 function releaseDeletedAddress(context: ElectionContext): void {
   const { state } = context;
-  if (state.task.kind !== "none") state.task = { kind: "none" };
+  endTask(context);
   if (state.record?.node !== context.view.node || state.pendingRead !== undefined || !isWithdrawalConfirmed(context))
     return;
   releaseAddress(context, "holder-released");

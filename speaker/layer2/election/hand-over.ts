@@ -13,6 +13,7 @@ import { claimAddress, handOverTo, releaseAddress } from "./api-calls.ts";
 import { bestSuccessor, hasAnnounceBudget, ownCandidate, ownRankWithout } from "./candidate-order.ts";
 import {
   type ElectionContext,
+  endTask,
   isDueElseWake,
   isWithdrawalConfirmed,
   type LocalInterface,
@@ -151,7 +152,7 @@ export function declineAddress(context: ElectionContext): void {
   )
     return;
   if (state.pendingRead !== undefined && state.pendingRead.reason !== "after-withdrawal") return;
-  if (state.task.kind !== "none") state.task = { kind: "none" };
+  endTask(context);
   if (!isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
   const { exclusion } = context.placement.eligibility;

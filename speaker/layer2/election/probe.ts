@@ -8,7 +8,14 @@ import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
 import { ownCandidate, responsiveFilter } from "./candidate-order.ts";
-import { announceAsHolder, type ElectionContext, isDueElseWake, isRecordedHolder, scheduleWake } from "./context.ts";
+import {
+  announceAsHolder,
+  type ElectionContext,
+  endTask,
+  isDueElseWake,
+  isRecordedHolder,
+  scheduleWake,
+} from "./context.ts";
 import { handlePeriodicCheckResult } from "./foreign-host-check.ts";
 import { detectedHolderFailure } from "./holder-failure.ts";
 import { nextConflictBackoffMs } from "./received-frames.ts";
@@ -24,7 +31,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   if (handlePeriodicCheckResult(context, result)) return;
   const task = state.task;
   if (task.kind !== "probe" || task.id !== result.id) return;
-  state.task = { kind: "none" };
+  endTask(context);
   if (!result.sent) {
     retryAfter(context, TIMES.unsentProbeRetryMs);
     return;

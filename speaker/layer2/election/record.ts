@@ -5,7 +5,7 @@ import { requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { TIMES } from "../times.ts";
 import { backOffApiCalls, requestRead } from "./api-calls.ts";
-import { type ElectionContext, isRecordedHolder, reannounce, stopAnnouncing } from "./context.ts";
+import { type ElectionContext, endTask, isRecordedHolder, reannounce, stopAnnouncing } from "./context.ts";
 import type { AddressState } from "./state.ts";
 import { initialAddressState } from "./state.ts";
 import type { ReadResult, WriteResult } from "./types.ts";
@@ -68,7 +68,7 @@ export function onReadResult(context: ElectionContext, id: number, result: ReadR
 
 export function onWriteResult(context: ElectionContext, epoch: number, result: WriteResult): void {
   const { state } = context;
-  if (state.task.kind === "write" && state.task.epoch === epoch) state.task = { kind: "none" };
+  if (state.task.kind === "write" && state.task.epoch === epoch) endTask(context);
   switch (result.kind) {
     case "ok":
       state.failures = 0;
@@ -116,7 +116,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   countVoluntaryMove(context);
   reportIfDeclaredUnreachable(context, previous);
   // The record has reached the epoch of the pending write, whichever node wrote it, so the response no longer matters.
-  if (state.task.kind === "write" && epochOf(vip) >= state.task.epoch) state.task = { kind: "none" };
+  if (state.task.kind === "write" && epochOf(vip) >= state.task.epoch) endTask(context);
   // If the new record names a successor, and this node as the previous holder (`from`), a hand-over begins: this node
   // keeps announcing until it sees the successor announce.
   if (

@@ -7,7 +7,14 @@ import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, handOverTo, releaseAddress } from "./api-calls.ts";
 import { bestSuccessor, isIsolated, ownCandidate, ownRankForUnheldAddress, ownRankWithout } from "./candidate-order.ts";
-import { type ElectionContext, isDueElseWake, isWithdrawalConfirmed, type LocalInterface } from "./context.ts";
+import {
+  type ElectionContext,
+  endTask,
+  endTaskUnlessWriting,
+  isDueElseWake,
+  isWithdrawalConfirmed,
+  type LocalInterface,
+} from "./context.ts";
 import { takeOverFromLeavingNode } from "./hand-over.ts";
 import {
   type DetectedFailure,
@@ -43,7 +50,7 @@ export function runStandbyRole(context: ElectionContext): void {
   const sinceMs = state.task.kind === "wait" ? state.task.sinceMs : context.now;
   const plan = state.pendingRead === undefined && iface !== undefined ? planClaim(context, sinceMs) : undefined;
   if (plan === undefined) {
-    if (state.task.kind !== "write") state.task = { kind: "none" };
+    endTaskUnlessWriting(context);
     return;
   }
   if (state.task.kind === "probe") return;
@@ -129,7 +136,7 @@ function connectivityKnownAtMs(context: ElectionContext): number {
  */
 function giveUpPreviousInstanceRecord(context: ElectionContext): void {
   const { state } = context;
-  if (state.task.kind !== "none") state.task = { kind: "none" };
+  endTask(context);
   if (state.pendingRead !== undefined || !isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
   if (next !== undefined)
@@ -141,7 +148,7 @@ function takeOverFromFailedHolder(context: ElectionContext, iface: LocalInterfac
   const { state } = context;
   if (state.task.kind === "write") return;
   if (state.task.kind === "probe" && failure.probeFirst) return;
-  if (state.task.kind !== "none") state.task = { kind: "none" };
+  endTask(context);
   if (!isDueElseWake(context, failure.notBeforeMs)) return;
   if (failure.probeFirst) startProbe(context, failure.reason);
   else takeOverNow(context, iface, failure.reason);

@@ -60,7 +60,10 @@ export interface PreferredCandidate {
   readonly sinceMs: number;
 }
 
-/** The operation in progress. There is at most one. */
+/**
+ * The operation in progress. There is at most one. standby.ts starts a wait, probe.ts a probe and api-calls.ts a write.
+ * They end through `endTask`, or are replaced by the next.
+ */
 type Task =
   | { readonly kind: "none" }
   /** Waiting for higher-ranked candidates, one second per rank. */

@@ -18,7 +18,7 @@ import type { Placement } from "../candidates/placement.ts";
 import { requestRead } from "./api-calls.ts";
 import { updateConditions } from "./conditions.ts";
 import type { ElectionContext } from "./context.ts";
-import { createContext, stopAnnouncing } from "./context.ts";
+import { createContext, endTaskUnlessWriting, stopAnnouncing } from "./context.ts";
 import { decide } from "./decide.ts";
 import { lacksAllEndpoints } from "./foreign-host-check.ts";
 import { onProbeResult } from "./probe.ts";
@@ -142,5 +142,5 @@ function onFenced(context: ElectionContext): void {
   if (context.state.announcing !== undefined || context.state.pendingRead !== undefined)
     requestRead(context, "after-withdrawal");
   stopAnnouncing(context, "fenced");
-  if (context.state.task.kind !== "write") context.state.task = { kind: "none" };
+  endTaskUnlessWriting(context);
 }
