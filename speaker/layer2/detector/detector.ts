@@ -344,7 +344,7 @@ function extendDeadlines(step: StepContext, stallMs: number): void {
       );
     // The target may have recovered during the stall. A stale verdict is reported again only after a new probe.
     if (updated.verdict !== undefined && stallMs > STEADY_INTERVAL_MS)
-      updated.verdict = { ...updated.verdict, isStale: true };
+      updated.verdict = { ...updated.verdict, needsRecheck: true };
     storeTarget(step, updated);
   }
 }
@@ -357,7 +357,7 @@ function discardAllPendingProbes(step: StepContext): void {
     // Count the discarded probes for the target's own IP as never sent, so that the burst does not wait for them.
     if (updated.burst !== undefined)
       updated.burst = { ...updated.burst, nodeSent: updated.burst.nodeLost, dueAt: Math.max(updated.burst.dueAt, now) };
-    if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, isStale: true };
+    if (updated.verdict !== undefined) updated.verdict = { ...updated.verdict, needsRecheck: true };
     storeTarget(step, updated);
   }
 }

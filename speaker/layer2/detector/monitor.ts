@@ -153,7 +153,7 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
   }
   // While some VIPs are declared failed, a burst may be running for another one.
   if (target.burst !== undefined) tickBurst(context, target.burst);
-  if (target.verdict?.isStale === true) recheckAfterStall(target, target.verdict, now);
+  if (target.verdict?.needsRecheck === true) recheckAfterStall(target, target.verdict, now);
   let verdict = target.verdict;
   if (verdict === undefined) return;
   // The kernel has stopped replying too.
@@ -170,7 +170,11 @@ function tickFailedTarget(context: TargetContext, before: ActiveVerdict): void {
  * takeover.
  */
 function recheckAfterStall(target: MutableTarget, verdict: ActiveVerdict, now: number): void {
-  target.verdict = { ...verdict, isStale: false, reportAt: Math.max(verdict.reportAt, now + REPLY_TIMEOUT_MIN_MS) };
+  target.verdict = {
+    ...verdict,
+    needsRecheck: false,
+    reportAt: Math.max(verdict.reportAt, now + REPLY_TIMEOUT_MIN_MS),
+  };
   if (isProbedContinuously(target)) target.dueAt = now;
 }
 

@@ -91,7 +91,7 @@ export interface ActiveVerdict {
    * This process has stalled since its last probe, so the target may have recovered unnoticed. The verdict is repeated
    * only after one more probe is lost.
    */
-  readonly isStale: boolean;
+  readonly needsRecheck: boolean;
 }
 
 /**

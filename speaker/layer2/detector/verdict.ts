@@ -48,7 +48,7 @@ export function declareFailed(
     untilMs: isMonitor ? Number.POSITIVE_INFINITY : now + VERDICT_TTL_MS,
     nodeLost: 0,
     alarmAt: now + REPEAT_INTERVAL_MS,
-    isStale: false,
+    needsRecheck: false,
   };
   if (isMonitor) target.dueAt = now;
   else target.dueAt = kind === "gone" ? Number.POSITIVE_INFINITY : now + RECHECK_DELAY_MS;

@@ -8,7 +8,7 @@
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { pathKey } from "../peers/path.ts";
-import { type EvaluatedVerdict, isUnreachable } from "../peers/verdicts.ts";
+import { appliesToAddress, type EvaluatedVerdict } from "../peers/verdicts.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { ownCandidate, ownRankWithout, responsiveFilter } from "./candidate-order.ts";
@@ -45,14 +45,8 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   const rank = ownRankWithout(context, record.node);
   if (rank < 0) return undefined;
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
-  // If the holder's node is alive, the verdict covers only the addresses that were probed. The holder may have acquired
-  // this address since.
-  if (!isUnreachable(verdict) && !verdict.addresses.has(state.address)) return undefined;
-  // Ignore a verdict that predates the record or the holder's last announcement: its speaker may have restarted. This
-  // check has a gap. The detector runs in another thread and learns of a new record a moment later, so a verdict that
-  // it reports in between passes the check, and can count for up to a second.
   const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
-  if (verdict.reportedMs <= Math.max(state.recordSeenMs, holderAnnouncedMs)) return undefined;
+  if (!appliesToAddress(verdict, state.address, Math.max(state.recordSeenMs, holderAnnouncedMs))) return undefined;
   const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
   const turnMs = failedAtMs + rank * TIMES.detectorRankDelayMs;
   const recentAnnouncer =

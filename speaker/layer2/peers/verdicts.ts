@@ -1,5 +1,6 @@
 /**
- * Stores the failure detector's verdicts until they expire, and decides which ones this node may act on.
+ * Stores the failure detector's verdicts, and decides which ones this node may act on. The main thread judges only here
+ * whether a verdict is outdated: `isCurrent` for the peer as a whole, and `appliesToAddress` for one of its addresses.
  *
  * A node with a dead port sees every peer as gone, and must not take over their addresses. The replies of witnesses
  * (detector/witnesses.ts) show whether this node is still connected.
@@ -90,19 +91,34 @@ export function evaluateVerdicts(state: EvaluationState, now: number): Verdicts 
   const kept = new Map<string, EvaluatedVerdict>();
   let changed = false;
   for (const [key, verdict] of verdicts) {
-    // A verdict does not carry over to a new speaker process on the node.
-    const isCurrent =
-      now - verdict.reportedMs <= VERDICT_TTL_MS && peerInstance(peers, verdict.node) === verdict.instance;
-    const actionable = isCurrent && isActionable(state, verdict, now);
-    const brokenPath = isCurrent ? brokenPathDelay(state, verdict.node, brokenPaths.get(key), now) : undefined;
+    if (!isCurrent(verdict, peers, now)) continue;
+    const actionable = isActionable(state, verdict, now);
+    const brokenPath = brokenPathDelay(state, verdict.node, brokenPaths.get(key), now);
     const isSame =
       verdict.actionable === actionable &&
       verdict.brokenPath?.untilMs === brokenPath?.untilMs &&
       verdict.brokenPath?.isRenewingLease === brokenPath?.isRenewingLease;
-    if (isCurrent) kept.set(key, isSame ? verdict : { ...verdict, actionable, brokenPath });
-    changed ||= !isCurrent || !isSame;
+    kept.set(key, isSame ? verdict : { ...verdict, actionable, brokenPath });
+    changed ||= !isSame;
   }
-  return changed ? kept : verdicts;
+  return changed || kept.size < verdicts.size ? kept : verdicts;
+}
+
+/** A verdict expires unless it is repeated, and does not carry over to a new speaker process on the node. */
+function isCurrent(verdict: EvaluatedVerdict, peers: Peers, now: number): boolean {
+  return now - verdict.reportedMs <= VERDICT_TTL_MS && peerInstance(peers, verdict.node) === verdict.instance;
+}
+
+/**
+ * Whether the verdict says anything about this address of the peer. `heldAtMs` is when this node saw the peer's record
+ * or its last announcement. A verdict from before then does not count, since the speaker may have restarted. If the
+ * peer's node is alive, the verdict covers only the addresses that were probed.
+ *
+ * This check has a gap. The detector runs in another thread and learns of a new record a moment later, so a verdict
+ * that it reports in between passes the check, and can count for up to a second.
+ */
+export function appliesToAddress(verdict: EvaluatedVerdict, address: string, heldAtMs: number): boolean {
+  return verdict.reportedMs > heldAtMs && (isUnreachable(verdict) || verdict.addresses.has(address));
 }
 
 function brokenPathDelay(

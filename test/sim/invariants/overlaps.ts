@@ -115,7 +115,7 @@ export class OverlapChecker {
     };
     this.#open.set(vip.address, open.set(key, overlap));
     overlap.isHandOver ||=
-      this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#isStaleHandOver(vip, pair);
+      this.#isInHandOver(vip, overlap) || this.#isLeaving(pair) || this.#needsRecheckHandOver(vip, pair);
     this.#checkBound(overlap);
   }
 
@@ -174,7 +174,7 @@ export class OverlapChecker {
   }
 
   /** Whether a lagging watch has just given one of the two nodes an old record that shows a hand-over between them. */
-  #isStaleHandOver({ address }: VirtualIP, pair: NodePair): boolean {
+  #needsRecheckHandOver({ address }: VirtualIP, pair: NodePair): boolean {
     return [pair.left, pair.right].some((node) =>
       this.#options.simulation.processesOf(node).some((process) => {
         const { record, recordSeenMs = 0 } = process.state.addresses.get(address) ?? {};

@@ -28,9 +28,9 @@ function trackCaches(cluster: Cluster): { readonly longestMs: number } {
         const key = `${host.name} ${address}`;
         const node = host.nodeOf(address);
         const announcers = cluster.invariants.announcingNodes(address);
-        const isStale = node !== undefined && announcers.length > 0 && !announcers.includes(node);
-        if (isStale && !since.has(key)) since.set(key, cluster.timeline.now);
-        if (!isStale) since.delete(key);
+        const needsRecheck = node !== undefined && announcers.length > 0 && !announcers.includes(node);
+        if (needsRecheck && !since.has(key)) since.set(key, cluster.timeline.now);
+        if (!needsRecheck) since.delete(key);
         else seen.longestMs = Math.max(seen.longestMs, cluster.timeline.now - (since.get(key) ?? 0));
       }
     }
