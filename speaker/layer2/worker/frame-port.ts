@@ -6,6 +6,7 @@ import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { bootMs } from "../../sockets/libc.ts";
 import { EVENTFD_INCREMENT } from "../../sockets/poller.ts";
+import { Acknowledger } from "./acknowledger.ts";
 import { AliveTimes } from "./alive-times.ts";
 import type { FromWorker, ToWorker } from "./messages.ts";
 
@@ -36,11 +37,7 @@ export class FramePort {
   #callback: (message: FromWorker) => void = () => {};
   /** An eventfd that the worker polls along with its sockets. Writing to it wakes the worker to read its messages. */
   #wakeFd: number | undefined;
-  /**
-   * The sequence number of the last "lost" message received. It is included in each "table" message. The worker can
-   * then tell whether the table was built before or after the loss.
-   */
-  #lossSeen = 0;
+  readonly #acknowledger = new Acknowledger();
   #closing = false;
 
   /**
@@ -80,7 +77,7 @@ export class FramePort {
 
   /** Sends the message and wakes the worker. Does nothing after the worker has exited. */
   send(message: ToWorker): void {
-    this.#port.postMessage(message.type === "table" ? { ...message, lossSeen: this.#lossSeen } : message);
+    this.#port.postMessage(this.#acknowledger.stamp(message));
     this.#wakeWorker();
   }
 
@@ -118,10 +115,8 @@ export class FramePort {
       // The worker has not been woken for the messages sent so far.
       this.#wakeWorker();
     }
-    if (message.type === "lost") this.#lossSeen = message.loss;
-    // The worker has reported another host's announcement, and waits for a sign of life from this thread. Without a
-    // prompt one, it assumes that this thread has stalled, and stops replying for the address.
-    if (message.type === "heard" && message.kind === "announcement") this.send({ type: "main-alive" });
+    const response = this.#acknowledger.onMessage(message);
+    if (response !== undefined) this.send(response);
     this.#callback(message);
   }
 

@@ -22,7 +22,7 @@ export type ToWorker =
       readonly entries: readonly TableEntry[];
       /**
        * The sequence number of the last `lost` message that the main thread had read when it built this table. Set by
-       * FramePort.
+       * `Acknowledger`.
        */
       readonly lossSeen?: number;
     }

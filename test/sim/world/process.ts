@@ -4,6 +4,7 @@ import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inp
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
+import { Acknowledger } from "../../../speaker/layer2/worker/acknowledger.ts";
 import type { FromWorker } from "../../../speaker/layer2/worker/messages.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
@@ -57,7 +58,7 @@ export class SimProcess {
   readonly #heartbeat: SimHeartbeat;
   readonly #informers: SimInformers;
   readonly #records: SimRecords;
-  #lossSeen = 0;
+  readonly #acknowledger = new Acknowledger();
   readonly #options: ProcessOptions;
   readonly #time: MachineTime;
   #pausedMs: number | undefined;
@@ -264,9 +265,7 @@ export class SimProcess {
         postCondition(api, node, effect);
         break;
       case "worker":
-        this.worker.receive(
-          effect.message.type === "table" ? { ...effect.message, lossSeen: this.#lossSeen } : effect.message,
-        );
+        this.worker.receive(this.#acknowledger.stamp(effect.message));
         break;
       case "node-info":
         this.#heartbeat.input({ type: "node-info", nodeInfo: effect.nodeInfo });
@@ -292,8 +291,8 @@ export class SimProcess {
   }
 
   #onWorker(message: FromWorker): void {
-    if (message.type === "lost") this.#lossSeen = message.loss;
-    if (message.type === "heard" && message.kind === "announcement") this.worker.receive({ type: "main-alive" });
+    const response = this.#acknowledger.onMessage(message);
+    if (response !== undefined) this.worker.receive(response);
     this.post({ type: "worker", message });
   }
 
