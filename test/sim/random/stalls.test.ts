@@ -1,6 +1,7 @@
 import { expect, jest, test } from "@jest/globals";
 import { IS_FULL } from "../../scale.ts";
-import { ADDRESS, allViolations, settledCluster } from "../fixtures.ts";
+import { injectFault } from "../faults.ts";
+import { ADDRESS, allViolations, runUntil, settledCluster } from "../fixtures.ts";
 import { stallRepeatedly } from "./stalls.ts";
 
 test("a stall does not cancel the announcements that are still queued", () => {
@@ -23,6 +24,23 @@ test("stalls alone move no address", () => {
   cluster.heal();
   expect(cluster.moves).toEqual([]);
   expect(allViolations(cluster)).toEqual([]);
+});
+
+test("stalls that coincide with a UDP client's ARP requests cut it off until the next request, but no TCP client", () => {
+  const { cluster, holder } = settledCluster();
+  const [tcp, udp] = [true, false].map((confirms) => cluster.hosts.find((host) => host.confirms === confirms));
+  // Three unicast requests, a second apart, and then two broadcasts.
+  runUntil(cluster, () => udp?.entries.get(ADDRESS)?.state === "delay", 60_000);
+  cluster.run(4_900);
+  for (let request = 0; request < 5; request++) {
+    injectFault(cluster, "freeze", holder, 400);
+    cluster.run(1_000);
+  }
+  cluster.run(2_000);
+  expect(udp?.longestOutageMs).toBeGreaterThan(1_900);
+  expect(udp?.longestOutageMs).toBeLessThan(2_100);
+  expect(tcp?.longestOutageMs).toBe(0);
+  expect(cluster.moves).toEqual([]);
 });
 
 test("an address that gets replies again within the grace period stays with its holder", () => {

@@ -25,7 +25,13 @@ export function stallRepeatedly(cluster: Cluster, node: string): () => void {
   return () => stalling.delete(node);
 }
 
-/** All three speakers stall; then the API server stops and the holder is unplugged. Returns the clients' outage. */
+/**
+ * All three speakers stall; then the API server stops and the holder is unplugged. Returns the time until every client
+ * reaches every address again, or a TCP client's longest outage within a minute, if that is longer.
+ *
+ * A UDP client's later outages do not count. It sends ARP requests whether or not a node has failed, and those that
+ * arrive during a stall get no reply (docs/limits.md).
+ */
 export function stalledFailoverMs(seed: number): number {
   const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 2, drift: 0.02 });
   for (const node of ["n1", "n2"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
@@ -37,6 +43,11 @@ export function stalledFailoverMs(seed: number): number {
   cluster.resetOutages();
   cluster.setApiUp(false);
   cluster.unplug("n3");
-  cluster.run(60_000);
-  return cluster.longestOutageMs;
+  const endMs = cluster.timeline.now + 60_000;
+  const isRecovered = (): boolean =>
+    cluster.hosts.every((host) => host.entries.values().every((entry) => entry.longestOutageMs > 0));
+  while (!isRecovered() && cluster.timeline.now < endMs) cluster.run(20);
+  const failoverMs = cluster.longestOutageMs;
+  cluster.run(endMs - cluster.timeline.now);
+  return Math.max(failoverMs, ...cluster.hosts.filter((host) => host.confirms).map((host) => host.longestOutageMs));
 }

@@ -50,6 +50,7 @@ export interface HostOptions {
 
 export class SimHost {
   readonly name: string;
+  readonly confirms: boolean;
   readonly entries = new Map<string, Neighbour>();
   #packets = 0;
   readonly #options: HostOptions;
@@ -58,6 +59,7 @@ export class SimHost {
 
   constructor(options: HostOptions, timeline: Timeline, network: SimNetwork) {
     this.name = options.name;
+    this.confirms = options.confirms;
     this.#options = options;
     this.#timeline = timeline;
     this.#network = network;
@@ -159,7 +161,7 @@ export class SimHost {
     const mac = macIn(entry);
     const node = mac === "" ? undefined : this.#options.nodeOf(mac);
     const gotResponse = node !== undefined && this.#network.forwards(node, this.name);
-    if (gotResponse && this.#options.confirms) entry.confirmedMs = now;
+    if (gotResponse && this.confirms) entry.confirmedMs = now;
     this.#trackOutage(entry, gotResponse);
   }
 
