@@ -37,8 +37,12 @@ function allowedSources({ services }: VirtualIP, family: Family): readonly strin
   const isOfFamily = (range: string): boolean => range.includes(":") === (family === 6);
   const byService = services.map(({ sourceRanges = [] }) => sourceRanges.filter(isOfFamily));
   if (byService.some((ranges) => ranges.length === 0)) return undefined;
-  const cidrs = byService.flat().map(parseCidr);
-  return outermost(cidrs.flatMap((cidr) => (cidr.ok ? cidrRange(cidr.value) : []))).map(formatRange);
+  return toDisjointRanges(byService.flat());
+}
+
+/** Converts networks of one family to ranges, `first-last`, for an nftables set. Drops those that cannot be parsed. */
+export function toDisjointRanges(networks: readonly string[]): readonly string[] {
+  return outermost(networks.map(parseCidr).flatMap((cidr) => (cidr.ok ? cidrRange(cidr.value) : []))).map(formatRange);
 }
 
 /** Drops each network that another one contains, because nft rejects overlapping ranges. */

@@ -16,6 +16,7 @@
  * nf_conntrack_tcp_be_liberal. If two nodes have such entries, the connection can break.
  */
 import type { Family } from "../../lib/address/ip.ts";
+import { chain, literal, SYNTAX, type Syntax, setOf } from "./syntax.ts";
 
 const TABLE_NAME = "berth";
 /** Every rule applies only to the addresses in the set `live`, which expire unless a speaker rewrites the table. */
@@ -65,30 +66,17 @@ export interface TablePlan {
   readonly answerPing?: PingPlan | undefined;
 }
 
-const SYNTAX = {
-  4: {
-    ip: "ip",
-    type: "ipv4_addr",
-    ttl: "ip ttl",
-    icmp: "icmp",
-    mtuError: "destination-unreachable",
-    loopback: "127.0.0.1",
-  },
-  6: { ip: "ip6", type: "ipv6_addr", ttl: "ip6 hoplimit", icmp: "icmpv6", mtuError: "packet-too-big", loopback: "::1" },
-} as const;
-type Syntax = (typeof SYNTAX)[Family];
-
 /**
  * A command that fails if the table is missing. Every script ends with it, because nft then reads only this table from
  * the kernel. Otherwise nft 1.0.6 reads all tables, and crashes on any set that the node's nft 1.1.3 or later created.
  */
-export function renderCheck(family: Family): string {
-  return `list chain ${SYNTAX[family].ip} ${TABLE_NAME} empty\n`;
+export function renderCheck(family: Family, table = TABLE_NAME): string {
+  return `list chain ${SYNTAX[family].ip} ${table} empty\n`;
 }
 
 /** A command that fails if the table is missing. */
-export function renderDelete(family: Family): string {
-  return `delete table ${SYNTAX[family].ip} ${TABLE_NAME}\n`;
+export function renderDelete(family: Family, table = TABLE_NAME): string {
+  return `delete table ${SYNTAX[family].ip} ${table}\n`;
 }
 
 /**
@@ -190,18 +178,4 @@ function pingChains({ ip, icmp }: Syntax, { nodeAddress, restrictions }: PingPla
     ...hook("prerouting"),
     ...hook("output"),
   ];
-}
-
-function chain(name: string, rules: readonly string[]): readonly string[] {
-  return [`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), "  }"];
-}
-
-function setOf(elements: readonly string[]): string {
-  return `{ ${elements.map(literal).join(", ")} }`;
-}
-
-/** The callers have parsed every address. This check keeps a mistake there from becoming a way to inject rules. */
-function literal(text: string): string {
-  if (!/^[0-9a-f.:-]+$/.test(text)) throw new RangeError(`${JSON.stringify(text)} is not an IP address or range`);
-  return text;
 }

@@ -18,13 +18,13 @@ export const RTM_GETLINK = 18;
 export const RTM_NEWADDR = 20;
 const RTM_DELADDR = 21;
 export const RTM_GETADDR = 22;
-const NLMSG_ERROR = 2;
-const NLMSG_DONE = 3;
-const NLM_F_REQUEST = 1;
-const NLM_F_DUMP = 0x300;
+export const NLMSG_ERROR = 2;
+export const NLMSG_DONE = 3;
+export const NLM_F_REQUEST = 1;
+export const NLM_F_DUMP = 0x300;
 const NLM_F_DUMP_INTR = 0x10;
 
-const HEADER_BYTES = 16;
+export const HEADER_BYTES = 16;
 const IFINFO_BYTES = 16;
 const IFADDR_BYTES = 8;
 const IFLA = {
@@ -128,17 +128,29 @@ export function encodeDumpRequest(
 
 /** Parses one datagram from the kernel, which holds one or more messages. */
 export function parseNetlink(bytes: Uint8Array): Result<readonly NetlinkMessage[], NetlinkParseError> {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const split = splitMessages(bytes);
+  if (!split.ok) return split;
   const messages: NetlinkMessage[] = [];
+  for (const one of split.value) {
+    const message = parseMessage(one);
+    if (!message.ok) return message;
+    messages.push(message.value);
+    const view = new DataView(one.buffer, one.byteOffset, one.byteLength);
+    if (message.value.type !== "done" && (view.getUint16(6, true) & NLM_F_DUMP_INTR) !== 0)
+      messages.push({ type: "interrupted", sequence: view.getUint32(8, true) });
+  }
+  return ok(messages);
+}
+
+/** Splits a datagram of any netlink family into its messages, each with its header. */
+export function splitMessages(bytes: Uint8Array): Result<readonly Uint8Array[], NetlinkParseError> {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const messages: Uint8Array[] = [];
   for (let offset = 0; offset < bytes.length; ) {
     if (bytes.length - offset < HEADER_BYTES) return fail("netlink-short");
     const length = view.getUint32(offset, true);
     if (length < HEADER_BYTES || length > bytes.length - offset) return fail("netlink-length");
-    const message = parseMessage(bytes.subarray(offset, offset + length));
-    if (!message.ok) return message;
-    messages.push(message.value);
-    if (message.value.type !== "done" && (view.getUint16(offset + 6, true) & NLM_F_DUMP_INTR) !== 0)
-      messages.push({ type: "interrupted", sequence: view.getUint32(offset + 8, true) });
+    messages.push(bytes.subarray(offset, offset + length));
     offset += alignTo4(length);
   }
   return ok(messages);
@@ -217,7 +229,7 @@ function parseAddress(bytes: Uint8Array, view: DataView, gone: boolean): Result<
   });
 }
 
-function parseAttributes(
+export function parseAttributes(
   bytes: Uint8Array,
   from: number,
 ): Result<ReadonlyMap<number, Uint8Array>, "netlink-attribute"> {
@@ -241,7 +253,7 @@ function listAttributes(
   return ok(attributes);
 }
 
-function alignTo4(length: number): number {
+export function alignTo4(length: number): number {
   return (length + 3) & ~3;
 }
 

@@ -3,14 +3,10 @@
  * the election, which never waits for it. Only the process that holds the node's Lease writes the tables, and it leaves
  * them in place for the next one.
  */
-import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Family } from "../../../lib/address/ip.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
-import { buildEvent } from "../../../lib/model/event.ts";
 import type { NftablesFeature, NftablesReport } from "../../../lib/model/nftables-report.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
-import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ProxyPresence } from "../../eligibility/proxy-health.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
@@ -24,11 +20,11 @@ import { externalInterfaceIndexes, findUnaddressedInterface, type Layer2View, pl
 import { renderCheck, type TablePlan } from "../rules.ts";
 import type { RunNft } from "./kernel.ts";
 import { featureWorking } from "./metrics.ts";
+import { warnAboutNode } from "./node-event.ts";
 import { Table } from "./table.ts";
+import { UpdateLoop } from "./update-loop.ts";
 
-/** An update waits this long, so that the announcements of a failover go first and a burst of changes costs one run. */
-const MIN_DELAY_MS = 10;
-/** With thousands of addresses it waits longer, to leave the main thread to the election. */
+/** With thousands of addresses an update waits longer, to leave the main thread to the election. */
 const DELAY_MS_PER_ADDRESS = 0.05;
 
 export interface HostState {
@@ -65,13 +61,14 @@ export class NftablesKeeper implements Protocol {
   /** Undefined until the CRD has been checked. */
   #crdProblems: readonly string[] | undefined;
   #holdsLease = false;
-  #isStale = false;
   #isCheckDue = false;
-  #running: Promise<void> | undefined;
+  readonly #updates: UpdateLoop;
 
   constructor(options: NftablesKeeperOptions) {
     this.#options = options;
     this.#tables = new Map(([4, 6] as const).map((family) => [family, new Table(options.runNft, options.clock)]));
+    const delayMs = (): number => this.#served.size * DELAY_MS_PER_ADDRESS;
+    this.#updates = new UpdateLoop(() => this.#update(), options.log, delayMs);
   }
 
   onWatchEvent(event: WatchEvent): void {
@@ -111,26 +108,11 @@ export class NftablesKeeper implements Protocol {
   }
 
   #requestUpdate(): Promise<void> {
-    if (!this.#holdsLease) return Promise.resolve();
-    this.#isStale = true;
-    this.#running ??= this.#updateWhileStale();
-    return this.#running;
-  }
-
-  async #updateWhileStale(): Promise<void> {
-    while (this.#isStale) {
-      await sleep(MIN_DELAY_MS + this.#served.size * DELAY_MS_PER_ADDRESS);
-      this.#isStale = false;
-      try {
-        if (this.#holdsLease) await this.#update();
-      } catch (thrown) {
-        this.#options.log.error({ error: BerthError.from(thrown) }, "Failed to update nftables rules");
-      }
-    }
-    this.#running = undefined;
+    return this.#holdsLease ? this.#updates.request() : Promise.resolve();
   }
 
   async #update(): Promise<void> {
+    if (!this.#holdsLease) return;
     if (this.#isCheckDue) await this.#findMissingTables();
     const { readHost, readLayer2, log } = this.#options;
     const host = readHost();
@@ -194,21 +176,10 @@ export class NftablesKeeper implements Protocol {
       .map((feature) => `${feature} does not work: ${causes.get(feature)}`)
       .concat(doubt ?? []);
     for (const feature of features) featureWorking.set({ feature }, Number(working.includes(feature)));
-    for (const problem of problems) if (!this.#report?.problems.includes(problem)) void this.#warn(problem);
+    for (const problem of problems.filter((one) => !this.#report?.problems.includes(one)))
+      void writeEvent(this.#options, warnAboutNode(this.#options, "NftablesUnavailable", problem));
     const report = { instance, working, problems };
     if (JSON.stringify(report) !== JSON.stringify(this.#report)) onReport(JSON.stringify(report));
     this.#report = report;
-  }
-
-  /** Logs the problem, and emits an event about the Node. */
-  async #warn(note: string): Promise<void> {
-    const { clock, log, node, podName } = this.#options;
-    const reason = "NftablesUnavailable";
-    log.warn({ reason }, note);
-    // `kubectl describe node` shows the events that have the Node's name in place of its UID, as the kubelet's do.
-    const subject = { namespace: "default", regarding: { apiVersion: "v1", kind: "Node", name: node, uid: node } };
-    const stamp = { wallMs: clock.wallMs(), program: "speaker", instance: podName || node } as const;
-    const content = { type: "Warning", reason, action: "Announce", note } as const;
-    await writeEvent(this.#options, buildEvent(`berth-nftables.${randomUUID()}`, subject, content, stamp));
   }
 }
