@@ -70,8 +70,11 @@ export function pollTimeoutMs(wakeAt: number, now: number): number {
 
 export class WorkerCore {
   readonly table = new AddressTable();
-  /** When the current iteration began, or its backlog had been read. */
-  now: number;
+  /**
+   * When the current iteration began, or its backlog had been read. The times start as numbers: if a field were ever
+   * undefined, V8 would allocate for each assignment to it.
+   */
+  now = 0;
   /** When the next iteration is due, even if nothing arrives. */
   wakeAt = 0;
   /** The main thread has sent `stop`. */
@@ -88,7 +91,7 @@ export class WorkerCore {
    * When the current iteration began. It is kept outside the fence state and replaces that state's `loopAt`, so that an
    * iteration without a stall need not allocate a new fence state.
    */
-  #iterationAt: number;
+  #iterationAt = 0;
   /**
    * The replies collected while frames are read. They go to `#sender` together. Bounded by the frames of one iteration.
    */
