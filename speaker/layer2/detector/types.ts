@@ -42,8 +42,8 @@ export interface TargetPlan {
    */
   readonly monitored: boolean;
   /**
-   * Probe the target's node address continuously while it has no VIPs, so that its pods can be marked not ready if it
-   * dies. This does not depend on the target's endpoints: marking removes them, and the verdict must outlast that.
+   * While the target has no VIPs, treat its node address as one, so that its pods can be avoided or marked if it dies.
+   * This does not depend on the target's endpoints: marking removes them, and the verdict must outlast that.
    */
   readonly probesNodeAddress?: boolean;
   /**

@@ -84,6 +84,10 @@ export class Layer2Protocol implements Protocol {
     return findDhcpRole(this.state, pool);
   }
 
+  setAvoidsDeadNodes(isEnabled: boolean): void {
+    this.#speaker.post({ type: "avoid-dead-nodes", isEnabled });
+  }
+
   /** Adds a listener that is called after each step of the main loop. */
   onStep(listener: () => void): void {
     this.#stepListeners.push(listener);

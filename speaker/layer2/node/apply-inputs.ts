@@ -53,10 +53,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "virtual-ip":
       onVirtualIP(batch, input);
       break;
-    // `storeWatchedObjects` handles these.
     case "node":
     case "endpoints":
-      break;
+      break; // `storeWatchedObjects` handles these.
     case "lease":
       onLease(batch, input.input, now);
       break;
@@ -71,6 +70,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       break;
     case "probe-all-peers":
       batch.state = { ...batch.state, probesAllPeers: input.isEnabled };
+      break;
+    case "avoid-dead-nodes":
+      batch.state = { ...batch.state, avoidsDeadNodes: input.isEnabled };
       break;
     case "synced":
       batch.state = { ...batch.state, synced: true };

@@ -54,6 +54,7 @@ export function initialSpeakerState(
     brokenPaths: new Map(),
     scan: INITIAL_SCAN,
     probesAllPeers: false,
+    avoidsDeadNodes: false,
     gateways: new Map(),
     sentProbePlan: { text: "", wakeAt: Number.POSITIVE_INFINITY },
     view: initialView(node, instance),

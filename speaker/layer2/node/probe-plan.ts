@@ -16,7 +16,7 @@
  */
 
 import type { NodeInterface } from "../candidates/interfaces.ts";
-import { sharesSegment } from "../candidates/interfaces.ts";
+import { sharesSegment, withParsedSubnets } from "../candidates/interfaces.ts";
 import type { Placement } from "../candidates/placement.ts";
 import { rendezvousOrder } from "../candidates/rendezvous.ts";
 import type { ProbePlan, SegmentPlan, TargetPlan } from "../detector/types.ts";
@@ -133,7 +133,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const holdersByHost = new Map(holdersHere.map((holder) => [`${holder.node} ${holder.mac}`, holder]));
   const hosts = new Map<string, Omit<TargetPlan, "monitored">>();
   for (const [node, peer] of state.peers) {
-    const interfaces = peer.speaker?.interfaces ?? [];
+    const interfaces = peer.speaker?.interfaces ?? interfacesWithoutSpeaker(state, node);
     const hostsBefore = hosts.size;
     for (const peerInterface of interfaces) {
       const holderEntry = holdersByHost.get(`${node} ${peerInterface.mac}`);
@@ -168,13 +168,14 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   }
   const all = [...hosts.values()];
   const voters = new Set(all.filter((host) => host.isVoter).map((host) => host.node));
-  const nonVotingHolders = all.filter((host) => host.vips.length > 0 && !voters.has(host.node));
-  const nonVoters = new Set(nonVotingHolders.map((host) => host.node));
+  const relevant = all.filter((host) => host.vips.length > 0 || mayRunReadyPods(state, host.node));
+  const nonVoters = new Set(relevant.map((host) => host.node)).difference(voters);
   const monitored = nodesMonitoredBy(state.node, [...voters], [...nonVoters]);
+  const followsAllAlarms = state.avoidsDeadNodes && state.table.length > 0;
   const plans = all.map((host) => ({
     ...host,
     monitored: monitored.has(host.node),
-    ...(state.probesAllPeers && monitored.has(host.node) ? { probesNodeAddress: true } : {}),
+    ...(followsAllAlarms || (findsDeadPods(state) && monitored.has(host.node)) ? { probesNodeAddress: true } : {}),
   }));
   const gateway = state.gateways.get(own.name);
   return {
@@ -183,6 +184,22 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
     linkLocal: own.linkLocal,
     targets: gateway === undefined ? plans : [...plans, gatewayPlan(gateway)],
   };
+}
+
+/** Whether the death of any peer must be detected, because of its pods, and not only that of a holder. */
+function findsDeadPods({ probesAllPeers, avoidsDeadNodes }: SpeakerState): boolean {
+  return probesAllPeers || avoidsDeadNodes;
+}
+
+/** A node's pods get traffic until its Node is NotReady, even if its speaker's Lease has expired or was released. */
+function mayRunReadyPods(state: SpeakerState, node: string): boolean {
+  return findsDeadPods(state) && state.peers.get(node)?.node?.ready === true;
+}
+
+/** In an orderly shutdown, the speaker releases its Lease before the node goes down. */
+function interfacesWithoutSpeaker(state: SpeakerState, node: string): readonly NodeInterface[] {
+  if (!mayRunReadyPods(state, node)) return [];
+  return withParsedSubnets(state.peerLeases.peers.get(node)?.lease.nodeInfo.interfaces ?? []);
 }
 
 /** A gateway is not a node, so its name is "". Its replies prove that this node's own link works. */

@@ -112,6 +112,8 @@ export interface SpeakerState {
   readonly scan: ScanState;
   /** Peers that hold no address are probed continuously too. See TargetPlan.probesNodeAddress. */
   readonly probesAllPeers: boolean;
+  /** avoidDeadNodes works. That has the same effect, and a holder also follows the alarms about any peer. */
+  readonly avoidsDeadNodes: boolean;
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
   /** The last probe plan as JSON, and when it must be recomputed. */
@@ -176,6 +178,7 @@ export type SpeakerInput =
   /** The clients whose packets the kernel's reverse path filter drops. */
   | { readonly type: "reverse-path-drops"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
   | { readonly type: "proxy"; readonly ready: boolean }
+  | { readonly type: "avoid-dead-nodes"; readonly isEnabled: boolean }
   /** The interfaces whose gateway has stopped replying, sorted. */
   | { readonly type: "uplink"; readonly lost: readonly string[] }
   | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }

@@ -180,6 +180,7 @@ function probePlanInputsChanged(before: SpeakerState, state: SpeakerState): bool
     state.arpIgnore !== before.arpIgnore ||
     state.gateways !== before.gateways ||
     state.probesAllPeers !== before.probesAllPeers ||
+    state.avoidsDeadNodes !== before.avoidsDeadNodes ||
     state.brokenPaths !== before.brokenPaths
   );
 }
