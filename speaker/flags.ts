@@ -24,6 +24,7 @@ export interface SpeakerFlags extends CommonFlags {
   readonly keepConnections: boolean;
   readonly connectionDrainSeconds: number;
   readonly answerPing: boolean;
+  readonly avoidDeadNodes: boolean;
 }
 
 /** Defines the command line. Commander reads `process.env` itself. */
@@ -79,6 +80,15 @@ export function speakerCommand(): Command {
 
 function addNftablesFlags(command: Command): void {
   command
+    .addOption(
+      new Option(
+        "--avoid-dead-nodes <true|false>",
+        "If true, the holder of a layer 2 address sends no new connections to the pods of a dead node. Needs the NET_ADMIN capability, and permission to list and watch Services",
+      )
+        .env("BERTH_AVOID_DEAD_NODES")
+        .default(false)
+        .argParser(parseBoolean),
+    )
     .addOption(
       new Option(
         "--keep-connections <true|false>",

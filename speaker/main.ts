@@ -24,7 +24,7 @@ import { Heartbeat } from "./lease/heartbeat-loop.ts";
 import { LeaseOwner } from "./lease/lease-owner.ts";
 import { serveMetrics } from "./lifecycle/metrics-server.ts";
 import { speakerPreflight, takeOverProblem } from "./lifecycle/preflight.ts";
-import { createNftablesProtocol } from "./nftables/io/protocol.ts";
+import { createNftablesProtocol, createSteeringProtocol } from "./nftables/io/protocol.ts";
 import type { Protocol, ProtocolContext } from "./protocol.ts";
 import { tryPacketSocket } from "./sockets/packet-socket.ts";
 import { Watches } from "./watches.ts";
@@ -47,6 +47,7 @@ function createProtocols(context: ProtocolContext): readonly Protocol[] {
     createBgpProtocol(context),
     layer2,
     createNftablesProtocol(context, layer2),
+    createSteeringProtocol(context, layer2),
     createIpv6PrefixProtocol(context, layer2),
     createDhcpProtocol(context, layer2),
   ];
@@ -117,6 +118,7 @@ function createContext(
   const watches = new Watches({
     ...common,
     deps,
+    cachesBackends: flags.avoidDeadNodes,
     post: (event) => forEachProtocol((protocol) => protocol.onWatchEvent?.(event)),
     onLease: (name, lease) => {
       forEachProtocol((protocol) => protocol.onLease?.(name, lease));

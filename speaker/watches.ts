@@ -6,7 +6,12 @@ import { parseIp, virtualIpName } from "../lib/address/ip.ts";
 import type { Informer } from "../lib/kube/api.ts";
 import { createInformer } from "../lib/kube/informer.ts";
 import { apiPath } from "../lib/kube/path.ts";
-import { parseEndpointSlice, SERVICE_NAME_LABEL } from "../lib/model/endpoint-slice.ts";
+import {
+  parseEndpointSlice,
+  parseSliceBackends,
+  SERVICE_NAME_LABEL,
+  type SliceBackends,
+} from "../lib/model/endpoint-slice.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
@@ -26,12 +31,16 @@ export type WatchEvent =
 
 interface WatchOptions extends NodeWatchOptions {
   readonly post: (event: WatchEvent) => void;
+  /** Whether to cache what `backendsOf` returns. */
+  readonly cachesBackends?: boolean;
 }
 
 export class Watches {
   readonly #vips: Informer<VirtualIP>;
   readonly #nodes: NodeWatches;
   readonly #slices: Informer<SliceSummary>;
+  /** The keys of the slices of each Service. Bounded by the number of slices. */
+  readonly #slicesByService = new Map<string, Set<string>>();
 
   constructor(options: WatchOptions) {
     const { api, deps, post } = options;
@@ -44,7 +53,7 @@ export class Watches {
     const path = apiPath(API_VERSION, "virtualips");
     this.#vips = createInformer(api, { path, parse: parseVirtualIP, onChange, onSynced }, deps);
     this.#nodes = new NodeWatches(options, onSynced);
-    this.#slices = createSliceInformer(options, onSynced);
+    this.#slices = createSliceInformer(options, this.#slicesByService, onSynced);
   }
 
   /** Starts with the scope "own". */
@@ -61,6 +70,17 @@ export class Watches {
   hasVirtualIp(address: string): boolean {
     const ip = parseIp(address);
     return ip.ok && this.#vips.get(virtualIpName(ip.value)) !== undefined;
+  }
+
+  /** The slices of a Service, given as `namespace/name`. */
+  backendsOf(service: string): readonly SliceBackends[] {
+    return [...(this.#slicesByService.get(service) ?? [])]
+      .sort()
+      .flatMap((key) => this.#slices.get(key)?.backends ?? []);
+  }
+
+  relistSlices(): void {
+    this.#slices.relistIfStale();
   }
 
   onHeartbeatEvent(event: HeartbeatEvent): void {
@@ -86,11 +106,14 @@ export function recoverInformers(event: HeartbeatEvent, informers: readonly Info
   if (event.type === "rollback") for (const informer of informers) informer.relist();
 }
 
-function createSliceInformer(options: WatchOptions, onSynced: () => void): Informer<SliceSummary> {
+function createSliceInformer(
+  options: WatchOptions,
+  slicesByService: Map<string, Set<string>>,
+  onSynced: () => void,
+): Informer<SliceSummary> {
   const { post } = options;
-  /** The Service that each slice last belonged to, and the slices of each Service. Bounded by the number of slices. */
+  /** The Service that each slice last belonged to. Bounded by the number of slices. */
   const serviceBySlice = new Map<string, string>();
-  const slicesByService = new Map<string, Set<string>>();
   const postEndpoints = (service: string): void => {
     const keys = [...(slicesByService.get(service) ?? [])].sort();
     const summaries = keys.map((key) => slices.get(key)).filter((summary) => summary !== undefined);
@@ -104,7 +127,8 @@ function createSliceInformer(options: WatchOptions, onSynced: () => void): Infor
       query: { labelSelector: `${SERVICE_NAME_LABEL},!service.kubernetes.io/headless` },
       parse: (raw) => {
         const slice = parseEndpointSlice(raw);
-        return slice && summariseSlice(slice);
+        const summary = slice && summariseSlice(slice);
+        return summary && options.cachesBackends === true ? { ...summary, backends: parseSliceBackends(raw) } : summary;
       },
       onChange: (key) => {
         const before = serviceBySlice.get(key);

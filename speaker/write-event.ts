@@ -1,19 +1,26 @@
 /** Sends an event to the API server. One that cannot be written is dropped, since the log has the same information. */
 import type { KubeApi } from "../lib/kube/api.ts";
+import { isNoResponse } from "../lib/kube/errors.ts";
 import { apiPath } from "../lib/kube/path.ts";
 import type { EventToWrite } from "../lib/model/event.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 
-/** Never rejects. `logFields` are added to the log entry for a failure. */
+/**
+ * Resolves with "unreachable" if the API server did not respond, and never rejects.
+ * `logFields` are added to the log entry for a failure.
+ */
 export async function writeEvent(
   { api, log }: { readonly api: Pick<KubeApi, "create">; readonly log: Logger },
   { namespace, body }: EventToWrite,
   logFields: Readonly<Record<string, string>> = {},
-): Promise<void> {
+): Promise<"done" | "unreachable"> {
   try {
     await api.create(apiPath("events.k8s.io/v1", "events", { namespace }), body);
   } catch (thrown) {
-    log.debug({ ...logFields, error: BerthError.from(thrown).message }, "Failed to write event");
+    const error = BerthError.from(thrown);
+    log.debug({ ...logFields, error: error.message }, "Failed to write event");
+    if (isNoResponse(error)) return "unreachable";
   }
+  return "done";
 }

@@ -1,5 +1,6 @@
 import { asBoolean, asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
+import { parsePort, type ServicePort } from "./service.ts";
 
 /** Names the Service that an EndpointSlice belongs to. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
@@ -50,6 +51,23 @@ export function parseEndpointSlice(raw: Json): EndpointSlice | undefined {
     endpoints: real.map(parseEndpoint),
     isPlaceholder: real.length < all.length,
   };
+}
+
+/** Where the traffic for an EndpointSlice's Service goes. Only avoidDeadNodes needs this. */
+export interface SliceBackends {
+  /** Named like the Service's ports, with the numbers on which these endpoints listen. */
+  readonly ports: readonly ServicePort[];
+  /** `node` is "" for an endpoint that is not on a cluster node. */
+  readonly endpoints: readonly { readonly ip: string; readonly node: string; readonly isReady: boolean }[];
+}
+
+export function parseSliceBackends(raw: Json): SliceBackends {
+  const endpoints = items(fields(raw)["endpoints"]).map((item) => {
+    const { nodeName, ready } = parseEndpoint(item);
+    // kube-proxy too uses only the first address.
+    return { ip: texts(fields(item)["addresses"])[0] ?? "", node: nodeName, isReady: ready };
+  });
+  return { ports: items(fields(raw)["ports"]).flatMap(parsePort), endpoints };
 }
 
 function parseEndpoint(raw: Json): Endpoint {

@@ -51,6 +51,8 @@ export interface Service {
   readonly selector: Labels;
   /** `spec.loadBalancerSourceRanges`, without the surrounding spaces that the API server allows. Absent if empty. */
   readonly sourceRanges?: readonly string[];
+  /** `spec.sessionAffinity` is ClientIP. */
+  readonly hasSessionAffinity?: true;
   readonly ingress: readonly Ingress[];
   readonly conditions: readonly Condition[];
   /**
@@ -80,6 +82,7 @@ export function parseService(raw: Json): Service | undefined {
     ports: items(spec["ports"]).flatMap(parsePort),
     selector: textMap(spec["selector"]),
     ...(sourceRanges.length === 0 ? {} : { sourceRanges }),
+    ...(spec["sessionAffinity"] === "ClientIP" ? { hasSessionAffinity: true } : {}),
     ingress: items(fields(status["loadBalancer"])["ingress"]).map(parseIngress),
     conditions: parseConditions(status["conditions"]),
     ...(ingressWriter === undefined ? {} : { ingressWriter }),
@@ -118,7 +121,7 @@ function parsePolicy(raw: Json | undefined): IpFamilyPolicy {
   return raw === "PreferDualStack" || raw === "RequireDualStack" ? raw : "SingleStack";
 }
 
-function parsePort(raw: Json): readonly ServicePort[] {
+export function parsePort(raw: Json): readonly ServicePort[] {
   const { name, protocol = "TCP", port } = fields(raw);
   const number = asInteger(port);
   if (number === undefined || !(protocol === "TCP" || protocol === "UDP" || protocol === "SCTP")) return [];

@@ -24,6 +24,7 @@ import {
   type SpeakerInterface,
   serializeInterfaces,
 } from "./speaker-interface.ts";
+import { STEERING_ANNOTATION } from "./steering.ts";
 
 export const COMPONENT_LABEL = "berth.dev/component";
 export const SPEAKER_COMPONENT = "speaker";
@@ -147,6 +148,8 @@ export interface SpeakerNodeInfo {
   readonly bgpReport?: string | undefined;
   /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
   readonly nftablesReport?: string | undefined;
+  /** The serialised SteeringReport. Absent unless avoidDeadNodes is on. */
+  readonly steeringReport?: string | undefined;
   /** The serialised report of IPv6 prefixes. Absent unless the controller has asked for it. */
   readonly ipv6PrefixReport?: string | undefined;
   /** The serialised reports of DHCP leases. Absent until the controller has listed a pool with `dhcp`. */
@@ -279,6 +282,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [GONE_PEERS_ANNOTATION]: JSON.stringify(nodeInfo.gonePeers ?? {}),
     ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
     ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
+    ...(nodeInfo.steeringReport === undefined ? {} : { [STEERING_ANNOTATION]: nodeInfo.steeringReport }),
     ...(nodeInfo.ipv6PrefixReport === undefined ? {} : { [IPV6_PREFIXES_ANNOTATION]: nodeInfo.ipv6PrefixReport }),
     ...(nodeInfo.dhcpReports === undefined ? {} : { [DHCP_REPORTS_ANNOTATION]: nodeInfo.dhcpReports }),
     ...(nodeInfo.proxyUnseenBy === undefined ? {} : { [PROXY_UNSEEN_ANNOTATION]: nodeInfo.proxyUnseenBy }),

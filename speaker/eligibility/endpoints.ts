@@ -3,7 +3,7 @@
  * announce the address.
  */
 import type { Family } from "../../lib/address/ip.ts";
-import type { EndpointSlice } from "../../lib/model/endpoint-slice.ts";
+import type { EndpointSlice, SliceBackends } from "../../lib/model/endpoint-slice.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 /**
@@ -35,6 +35,8 @@ export interface SliceSummary {
   readonly ready: readonly string[];
   readonly serving: readonly string[];
   readonly isPlaceholder?: true;
+  /** Cached only with avoidDeadNodes. */
+  readonly backends?: SliceBackends;
 }
 
 export function summariseSlice(slice: EndpointSlice): SliceSummary {

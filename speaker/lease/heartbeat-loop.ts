@@ -98,6 +98,11 @@ export class Heartbeat {
     this.#addInfo({ nftablesReport });
   }
 
+  /** Takes the serialised SteeringReport. */
+  setSteeringReport(steeringReport: string): void {
+    this.#addInfo({ steeringReport });
+  }
+
   /** Takes the value of IPV6_PREFIXES_ANNOTATION. */
   setIpv6PrefixReport(ipv6PrefixReport: string): void {
     this.#addInfo({ ipv6PrefixReport });

@@ -4,12 +4,16 @@ import type { ProxyPresence } from "../eligibility/proxy-health.ts";
 import type { Link } from "../sockets/link.ts";
 import type { TablePlan } from "./rules.ts";
 
-const KERNEL_MODULES: Readonly<Record<NftablesFeature, string>> = {
+export const MISSING_NET_ADMIN =
+  "the speaker lacks the NET_ADMIN capability. Add it to the container's securityContext, or turn the setting off";
+
+const KERNEL_MODULES: Readonly<Record<NftablesFeature | "avoidDeadNodes", string>> = {
+  avoidDeadNodes: "nft_nat, nft_chain_nat, nft_masq, nft_numgen and nft_ct",
   keepConnections: "nft_ct, nft_dup_ipv4 and nft_dup_ipv6",
   answerPing: "nft_nat and nft_chain_nat",
 };
 
-/** keepConnections relies on conntrack knowing each Service connection. Undefined if the data plane is suitable. */
+/** Two features rely on conntrack knowing each Service connection. Undefined if the data plane is suitable. */
 export function dataPlaneProblem(proxy: ProxyPresence, links: readonly Link[]): string | undefined {
   const requirement = "it needs kube-proxy in iptables or nftables mode";
   if (links.some(({ name }) => name === "kube-ipvs0"))
@@ -31,10 +35,23 @@ const PLUGIN_BY_INTERFACE: ReadonlyMap<string, string> = new Map([
  * cannot tell which, so it keeps the rules.
  */
 export function dataPlaneDoubt(links: readonly Link[]): string | undefined {
+  const evidence = describePlugin(links);
+  return (
+    evidence &&
+    `keepConnections may not work: ${evidence}. If that replaces kube-proxy, open connections are reset, so turn the setting off`
+  );
+}
+
+/** Unlike keepConnections, avoidDeadNodes writes no rules beside such a plugin, since they could bypass its policies. */
+export function steeringDataPlaneProblem(proxy: ProxyPresence, links: readonly Link[]): string | undefined {
+  const evidence = describePlugin(links);
+  if (evidence === undefined) return dataPlaneProblem(proxy, links);
+  return `${evidence}, which may handle Service traffic before netfilter does. Turn the setting off, and use controller.markPodsNotReady`;
+}
+
+function describePlugin(links: readonly Link[]): string | undefined {
   const name = links.find((link) => PLUGIN_BY_INTERFACE.has(link.name))?.name;
-  if (name === undefined) return undefined;
-  const plugin = PLUGIN_BY_INTERFACE.get(name);
-  return `keepConnections may not work: the interface ${name} shows that this node runs ${plugin}. If that replaces kube-proxy, open connections are reset, so turn the setting off`;
+  return name && `the interface ${name} shows that this node runs ${PLUGIN_BY_INTERFACE.get(name)}`;
 }
 
 /** What keeps a feature from working for some of the node's addresses of one family. */
@@ -56,10 +73,9 @@ export function missingAddressProblem(
 }
 
 /** @param error What `nft` printed, or why it could not be run. */
-export function describeNftError(feature: NftablesFeature, error: string): string {
+export function describeNftError(feature: keyof typeof KERNEL_MODULES, error: string): string {
   if (/\bENOENT\b/.test(error)) return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker";
-  if (/Operation not permitted/.test(error))
-    return "the speaker lacks the NET_ADMIN capability. Add it to the container's securityContext, or turn the setting off";
+  if (/Operation not permitted/.test(error)) return MISSING_NET_ADMIN;
   const firstLine = error
     .trim()
     .split("\n")[0]

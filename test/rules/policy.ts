@@ -118,7 +118,7 @@ export const shells: readonly string[] = [
   "speaker/host/{metrics,proc-files,proxy-monitor,uplink-monitor}.ts",
   "speaker/lifecycle/{metrics-server,preflight}.ts",
   "speaker/layer2/sockets/**",
-  "speaker/sockets/{libc,netlink,rtnetlink,frame-batch,packet-socket,poller,ping,router-solicitation,ip-socket,udp,wireless}.ts",
+  "speaker/sockets/{libc,conntrack,rtnetlink,frame-batch,packet-socket,poller,ping,router-solicitation,ip-socket,udp,wireless}.ts",
   "speaker/layer2/multicast/{group-membership,mld-listeners}.ts",
   "speaker/layer2/worker/{frame-worker,frame-loop,frame-port,redirects}.ts",
 ];

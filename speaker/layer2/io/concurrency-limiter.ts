@@ -12,7 +12,7 @@ export class ConcurrencyLimiter {
    * The queued calls by key, in arrival order. A key names an operation and its object, such as a read of one
    * VirtualIP, so the queue holds at most one call for each.
    */
-  readonly #waiting = new Map<string, () => Promise<void>>();
+  readonly #waiting = new Map<string, () => Promise<unknown>>();
 
   constructor(max: number) {
     this.#max = max;
@@ -22,7 +22,7 @@ export class ConcurrencyLimiter {
    * Queues a call, which must not reject: the caller handles its own errors. A queued call with the same key is out of
    * date, so the new one replaces it and takes its position. A call that is already running is not affected.
    */
-  run(key: string, call: () => Promise<void>): void {
+  run(key: string, call: () => Promise<unknown>): void {
     this.#waiting.set(key, call);
     this.#startNext();
   }

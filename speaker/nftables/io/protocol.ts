@@ -3,17 +3,20 @@ import { NFTABLES_FEATURES } from "../../../lib/model/nftables-report.ts";
 import { checkCrds, VIRTUAL_IP_CRD_FOR_NFTABLES } from "../../../lib/preflight/crds.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Protocol, ProtocolContext } from "../../protocol.ts";
+import { deleteConntrackEntries } from "../../sockets/conntrack.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Layer2View } from "../rings.ts";
 import { renderDelete } from "../rules.ts";
 import { NftablesKeeper } from "./keeper.ts";
 import { hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
+import { Steering, type SteeringView } from "./steering.ts";
 
 /** What nftables observes of layer 2. */
 interface Layer2Source {
-  readonly state: Layer2View;
+  readonly state: Layer2View & SteeringView;
   readonly links: readonly Link[];
   onStep(listener: () => void): void;
+  setAvoidsDeadNodes(isEnabled: boolean): void;
 }
 
 /** If all features are turned off, the protocol only deletes leftover tables. */
@@ -39,6 +42,25 @@ export function createNftablesProtocol(context: ProtocolContext, layer2: Layer2S
   });
   layer2.onStep(() => keeper.onLayer2Step());
   return keeper;
+}
+
+/** Rules that an earlier speaker left expire by themselves, so there is nothing to do while the setting is off. */
+export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2Source): Protocol {
+  const { flags, heartbeat, proxy } = context;
+  if (!flags.avoidDeadNodes) return {};
+  const steering = new Steering({
+    ...context,
+    podName: flags.podName,
+    runNft,
+    deleteConntrackEntries,
+    hasNetAdmin: hasNetAdmin(),
+    readLayer2: () => layer2.state,
+    readHost: () => ({ links: layer2.links, proxy: proxy.presence() }),
+    setWorking: (isWorking) => layer2.setAvoidsDeadNodes(isWorking),
+    onReport: (report) => heartbeat.setSteeringReport(report),
+  });
+  layer2.onStep(() => steering.onLayer2Step());
+  return steering;
 }
 
 /**

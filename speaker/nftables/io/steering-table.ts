@@ -1,0 +1,79 @@
+/** Applies a steering plan to the kernel: first the rules, and then the deletion of conntrack entries. */
+import type { Family } from "../../../lib/address/ip.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
+import { describeNftError } from "../problems.ts";
+import { renderDelete } from "../rules.ts";
+import { isDoomed } from "../steering/plan.ts";
+import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
+import type { RunNft } from "./kernel.ts";
+
+export interface SteeringKernel {
+  readonly runNft: RunNft;
+  /** Rejects with a BerthError if the entries cannot be read or deleted. */
+  readonly deleteConntrackEntries: (family: Family, matches: (entry: ConntrackEntry) => boolean) => Promise<number>;
+}
+
+/** The table of one IP family. The methods that can fail resolve with the cause and the remedy. */
+export class SteeringTable {
+  readonly #family: Family;
+  readonly #kernel: SteeringKernel;
+  /** The script that is in place, or "" if this process has no table. */
+  #script = "";
+  /** The deletions that have been carried out and are still planned. */
+  #deleted: ReadonlySet<string> = new Set();
+
+  constructor(family: Family, kernel: SteeringKernel) {
+    this.#family = family;
+    this.#kernel = kernel;
+  }
+
+  /** Tries every kind of rule and reads conntrack, without affecting any packet. Leaves no table. */
+  async check(): Promise<string | undefined> {
+    const ip = this.#family === 4 ? "192.0.2.1" : "2001:db8::1";
+    const live = [1, 2].map((port) => ({ ip, port }));
+    const port = { address: ip, protocol: "tcp", port: 1, sources: [ip], live } as const;
+    const problem = await this.#write(renderSteering(this.#family, [port], true));
+    if (problem !== undefined) return problem;
+    await this.remove();
+    return this.#deleteEntries(() => false);
+  }
+
+  /** Runs nft only if the rules have changed or `renews` is set, and reads conntrack only for new deletions. */
+  async apply(
+    ports: readonly PortRule[],
+    deletions: ReadonlySet<string>,
+    renews: boolean,
+  ): Promise<string | undefined> {
+    const script = ports.length === 0 ? "" : renderSteering(this.#family, ports);
+    if (script === "" && this.#script !== "") await this.remove();
+    const isDue = script !== "" && (renews || script !== this.#script);
+    const fresh = deletions.difference(this.#deleted);
+    const problem =
+      (isDue ? await this.#write(script) : undefined) ??
+      (fresh.size > 0 ? await this.#deleteEntries((entry) => isDoomed(entry, fresh)) : undefined);
+    if (problem === undefined) this.#deleted = deletions;
+    return problem;
+  }
+
+  /** If that fails, the table is already gone, or its rules expire. */
+  async remove(): Promise<void> {
+    await this.#kernel.runNft(renderDelete(this.#family, STEERING_TABLE));
+    this.#script = "";
+  }
+
+  async #write(script: string): Promise<string | undefined> {
+    const result = await this.#kernel.runNft(script);
+    if (!result.ok) return describeNftError("avoidDeadNodes", result.reason.message);
+    this.#script = script;
+    return undefined;
+  }
+
+  #deleteEntries(matches: (entry: ConntrackEntry) => boolean): Promise<string | undefined> {
+    return this.#kernel.deleteConntrackEntries(this.#family, matches).then(
+      () => undefined,
+      (thrown) =>
+        `conntrack entries cannot be deleted (${BerthError.from(thrown).message}). Load the module nf_conntrack_netlink, or turn the setting off`,
+    );
+  }
+}

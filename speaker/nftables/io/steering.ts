@@ -1,0 +1,193 @@
+/**
+ * The setting avoidDeadNodes. kube-proxy uses a dead node's pods until the control plane marks them not ready, which
+ * never happens if that died too. Meanwhile the holder translates new connections for its addresses to the other pods,
+ * and deletes the conntrack entries that lead to the dead ones, so that a client's repeated SYN reaches a live pod.
+ *
+ * It only observes the main loop, and needs no API server. Only the process that holds the node's Lease writes rules.
+ * Dropping SYNs to the dead pod instead, so that the retry chooses again, still failed 3 of 265 requests.
+ */
+import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
+import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
+import { apiPath } from "../../../lib/kube/path.ts";
+import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { readSteeringReport } from "../../../lib/model/steering.ts";
+import { checkPermissions } from "../../../lib/preflight/permissions.ts";
+import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
+import type { Protocol } from "../../protocol.ts";
+import { recoverInformers, type WatchEvent, type Watches } from "../../watches.ts";
+import { MISSING_NET_ADMIN, steeringDataPlaneProblem } from "../problems.ts";
+import { type DeadNodes, nodesToAvoid, type PeerView, updateDeadNodes } from "../steering/dead-nodes.ts";
+import { type AffectedPort, findAffectedPorts, planDeletions, planRuleLifetimes, portKey } from "../steering/plan.ts";
+import { type ServiceSummary, summariseService } from "../steering/services.ts";
+import type { HostState } from "./keeper.ts";
+import { SteeringReporter, type SteeringReporterOptions } from "./steering-reporter.ts";
+import { type SteeringKernel, SteeringTable } from "./steering-table.ts";
+import { UpdateLoop } from "./update-loop.ts";
+
+/** How often a missing requirement is checked again, and how often the caches are relisted while there are rules. */
+const RECHECK_MS = 15_000;
+const MISSING_PERMISSION =
+  "the speaker cannot list and watch Services. Apply deploy/optional/avoid-dead-nodes.yaml, or turn the setting off";
+
+export interface SteeringView extends PeerView {
+  readonly apiUp: boolean;
+  /** The addresses that this node announces. */
+  readonly table: readonly { readonly address: string }[];
+}
+
+export interface SteeringOptions extends SteeringKernel, SteeringReporterOptions, InformerDeps {
+  readonly api: KubeApi;
+  readonly watches: Pick<Watches, "backendsOf" | "relistSlices">;
+  readonly hasNetAdmin: boolean;
+  readonly readLayer2: () => SteeringView;
+  readonly readHost: () => Pick<HostState, "links" | "proxy">;
+  /** Tells the failure detector whether it must find every dead node, and not only dead holders. */
+  readonly setWorking: (isWorking: boolean) => void;
+}
+
+export class Steering implements Protocol {
+  readonly #options: SteeringOptions;
+  readonly #services: Informer<ServiceSummary>;
+  readonly #tables: Readonly<Record<4 | 6, SteeringTable>>;
+  readonly #updates: UpdateLoop;
+  readonly #reporter: SteeringReporter;
+  #deadNodes: DeadNodes = new Map();
+  #lastView: readonly unknown[] = [];
+  /** See `planRuleLifetimes`. */
+  #ruleLifetimes: ReadonlyMap<string, number> = new Map();
+  #holdsLease = false;
+  #isRenewalDue = false;
+  /** Undefined until the API server has answered. */
+  #isPermitted: boolean | undefined;
+  /** Undefined until the kernel has been checked. */
+  #kernel: { readonly problem: string | undefined } | undefined;
+  #recheckAtMs = 0;
+  #isWorking = false;
+
+  constructor(options: SteeringOptions) {
+    this.#options = options;
+    this.#tables = { 4: new SteeringTable(4, options), 6: new SteeringTable(6, options) };
+    this.#updates = new UpdateLoop(() => this.#update(), options.log);
+    this.#reporter = new SteeringReporter(options);
+    const source = { path: apiPath("v1", "services"), query: { fieldSelector: "spec.type=LoadBalancer" } };
+    const [onChange, onSynced] = [() => this.#updateIfAnyDead(), () => void this.#updates.request()];
+    this.#services = createInformer(options.api, { ...source, parse: summariseService, onChange, onSynced }, options);
+  }
+
+  start(): void {
+    void this.#checkPermission();
+  }
+
+  onWatchEvent({ type }: WatchEvent): void {
+    if (type === "endpoints") this.#updateIfAnyDead();
+  }
+
+  /** A new process cannot declare a node failed that has never replied to it, so it inherits the previous one's. */
+  onOwnLease(lease: SpeakerLease): void {
+    if (this.#holdsLease || lease.instance === this.#options.instance || lease.instance === "") return;
+    const inherited = { sinceMs: Number.NEGATIVE_INFINITY, isConfirmed: false };
+    for (const { node, renewTime } of readSteeringReport(lease)?.deadNodes ?? [])
+      if (!this.#deadNodes.has(node)) this.#deadNodes = new Map(this.#deadNodes).set(node, { renewTime, ...inherited });
+  }
+
+  onHeartbeatEvent(event: HeartbeatEvent): void {
+    recoverInformers(event, [this.#services]);
+    if (event.type !== "acting" && event.type !== "handed-over" && event.type !== "lost") return;
+    this.#holdsLease = event.type === "acting";
+    void this.#updates.request();
+  }
+
+  relistIfStale(): void {
+    this.#services.relistIfStale();
+  }
+
+  onLayer2Step(): void {
+    const view = this.#options.readLayer2();
+    const before = this.#deadNodes;
+    this.#deadNodes = updateDeadNodes(before, view, this.#options.clock.monotonicMs());
+    const parts = [view.table, view.peers];
+    if (this.#deadNodes !== before) void this.#updates.request();
+    else if (parts.some((part, index) => part !== this.#lastView[index])) this.#updateIfAnyDead();
+    this.#lastView = parts;
+  }
+
+  /** Renews the rules, which also restores them after a firewall reload. Resolves when they are up to date. */
+  poll(): Promise<void> {
+    this.#isRenewalDue = true;
+    if (this.#options.readLayer2().apiUp) this.#reporter.resendEvents();
+    return this.#updates.request();
+  }
+
+  #updateIfAnyDead(): void {
+    if (this.#deadNodes.size > 0) void this.#updates.request();
+  }
+
+  async #checkPermission(): Promise<void> {
+    const permission = { group: "", resource: "services", verbs: ["list", "watch"] };
+    const missing = await checkPermissions(this.#options.api, [permission]).catch(() => undefined);
+    if (missing === undefined || this.#isPermitted === (missing.length === 0)) return;
+    this.#isPermitted = missing.length === 0;
+    if (this.#isPermitted) this.#services.start();
+    else this.#services.stop();
+    await this.#updates.request();
+  }
+
+  async #update(): Promise<void> {
+    if (!this.#holdsLease) return;
+    const { readHost, readLayer2, clock, hasNetAdmin, setWorking } = this.#options;
+    const { proxy, links } = readHost();
+    const obstacle =
+      (hasNetAdmin ? undefined : MISSING_NET_ADMIN) ??
+      (this.#isPermitted === false ? MISSING_PERMISSION : steeringDataPlaneProblem(proxy, links));
+    if (obstacle === undefined) this.#kernel ??= { problem: await this.#checkKernel() };
+    const problem = obstacle ?? this.#kernel?.problem;
+    const isWorking = problem === undefined && proxy === "present" && this.#services.synced;
+    if (isWorking !== this.#isWorking) setWorking(isWorking);
+    this.#isWorking = isWorking;
+    const view = readLayer2();
+    const deadNodes = nodesToAvoid(isWorking ? this.#deadNodes : new Map(), view);
+    const ports = deadNodes.size === 0 ? [] : this.#findAffectedPorts(deadNodes, view);
+    this.#ruleLifetimes = planRuleLifetimes(ports, this.#ruleLifetimes, clock.monotonicMs());
+    const steered = ports.filter((port) => this.#ruleLifetimes.has(portKey(port)));
+    const failure = await this.#apply(ports, steered, deadNodes);
+    this.#reporter.publish({ isWorking: isWorking && !failure, problem: problem ?? failure, deadNodes, steered });
+    this.#recheckIfDue(steered.length > 0);
+  }
+
+  /** The IPv6 table is not tried, because a node may lack IPv6. One that an earlier process left is removed. */
+  async #checkKernel(): Promise<string | undefined> {
+    await this.#tables[6].remove();
+    return this.#tables[4].check();
+  }
+
+  #findAffectedPorts(deadNodes: DeadNodes, { table }: SteeringView): readonly AffectedPort[] {
+    const held = new Set(table.map(({ address }) => address));
+    const slicesOf = (service: string) => this.#options.watches.backendsOf(service);
+    return findAffectedPorts({ held, deadNodes, services: this.#services.list(), slicesOf });
+  }
+
+  async #apply(ports: readonly AffectedPort[], steered: readonly AffectedPort[], deadNodes: DeadNodes) {
+    const renews = this.#isRenewalDue;
+    this.#isRenewalDue = false;
+    const applied = ([4, 6] as const).map((family) => {
+      const ofFamily = (all: readonly AffectedPort[]) => all.filter((port) => port.family === family);
+      return this.#tables[family].apply(ofFamily(steered), planDeletions(ofFamily(ports), deadNodes), renews);
+    });
+    return (await Promise.all(applied)).find((failure) => failure !== undefined);
+  }
+
+  /**
+   * A watch through the dead node's API server stays open and delivers nothing, while kube-proxy may use another server.
+   * The rules would then keep pods that have gone, or source ranges that were narrowed. So the caches are relisted.
+   */
+  #recheckIfDue(hasRules: boolean): void {
+    const now = this.#options.clock.monotonicMs();
+    if (now < this.#recheckAtMs || (this.#isWorking && !hasRules)) return;
+    this.#recheckAtMs = now + RECHECK_MS;
+    if (this.#kernel?.problem !== undefined) this.#kernel = undefined;
+    if (hasRules || this.#isPermitted !== true) void this.#checkPermission();
+    if (!hasRules) return;
+    this.#services.relistIfStale();
+    this.#options.watches.relistSlices();
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Decides which peers count as dead for avoidDeadNodes. The failure detector's verdict `gone` starts that, but cannot
+ * end it: a verdict lapses when the node is no longer probed, and a rebooted node replies to ARP long before its pods
+ * run. A node therefore stays dead until its speaker renews its Lease. Times are monotonic milliseconds.
+ */
+import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
+
+/** A verdict that ends sooner was ended by a reply, not by its expiry, and no node reboots in that time. */
+const SHORT_OUTAGE_MS = 2_900;
+/** A node that is not probed continuously may have been alive for this long after its last reply. */
+const LAST_REPLY_SLACK_MS = 5_000;
+/** Monitors repeat their verdict every second, so this is the report after five seconds. */
+const CONFIRM_MS = 4_500;
+
+interface Verdict {
+  readonly node: string;
+  readonly kind: string;
+  readonly actionable: boolean;
+  readonly sinceMs: number;
+  readonly reportedMs: number;
+  readonly lastReplyMs: number;
+}
+
+/** The parts of the main loop's state that show which nodes are dead. */
+export interface PeerView {
+  readonly peers: ReadonlyMap<
+    string,
+    { readonly isVoter: boolean; readonly node?: { readonly ready: boolean } | undefined }
+  >;
+  readonly peerLeases: PeersState;
+  /** Keyed by path, which is "NODE INTERFACE". */
+  readonly verdicts: ReadonlyMap<string, Verdict>;
+  /** The paths on which a peer has ever replied. */
+  readonly reachedPaths: ReadonlySet<string>;
+  readonly listening: { readonly interfaces: readonly string[] };
+}
+
+export interface DeadNode {
+  /** The `renewTime` of its Lease when it died. */
+  readonly renewTime: string;
+  /** -Infinity if the previous speaker on this node found it dead. */
+  readonly sinceMs: number;
+  /** It has not replied for so long that open connections to its pods are reset. */
+  readonly isConfirmed: boolean;
+}
+
+/** By name. Bounded by the speakers' Leases, and the nodes that the previous speaker reported. */
+export type DeadNodes = ReadonlyMap<string, DeadNode>;
+
+/** Returns `before` if nothing changed. */
+export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number): DeadNodes {
+  if (before.size === 0 && view.verdicts.size === 0) return before;
+  const gone = [...view.verdicts.values()].filter(({ kind }) => kind === "gone");
+  const after = new Map(before);
+  for (const [node, dead] of before) {
+    const peer = view.peerLeases.peers.get(node);
+    const hasRenewed = peer !== undefined && (!peer.present || peer.lease.renewTime !== dead.renewTime);
+    const wasShort = now < dead.sinceMs + SHORT_OUTAGE_MS && !gone.some((verdict) => verdict.node === node);
+    if (hasRenewed || wasShort) after.delete(node);
+  }
+  for (const verdict of gone) {
+    const { node, reportedMs, lastReplyMs } = verdict;
+    const peer = view.peerLeases.peers.get(node);
+    if (peer?.present !== true || !verdict.actionable || mayBeAliveElsewhere(view, verdict, peer.changedMs, now))
+      continue;
+    const dead = after.get(node) ?? { renewTime: peer.lease.renewTime, sinceMs: reportedMs, isConfirmed: false };
+    const confirms = !dead.isConfirmed && reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
+    after.set(node, confirms ? { ...dead, isConfirmed: true } : dead);
+  }
+  const isSame = after.size === before.size && after.entries().every(([node, dead]) => before.get(node) === dead);
+  return isSame ? before : after;
+}
+
+/** A verdict covers one interface. The node may reply on another, or renew its Lease through another. */
+function mayBeAliveElsewhere(view: PeerView, verdict: Verdict, renewedMs: number, now: number): boolean {
+  if (hasMissedRenewal(view.peerLeases, verdict.node, now)) return false;
+  if (renewedMs > Math.min(verdict.sinceMs, verdict.lastReplyMs + LAST_REPLY_SLACK_MS)) return true;
+  const paths = view.listening.interfaces.map((name) => `${verdict.node} ${name}`);
+  return paths.some((path) => view.reachedPaths.has(path) && view.verdicts.get(path)?.kind !== "gone");
+}
+
+/**
+ * The dead nodes to steer around. There are none if more than half of the running nodes seem dead, since this node is
+ * then more likely the one that is cut off. Nodes that are NotReady are left out of both counts.
+ */
+export function nodesToAvoid(dead: DeadNodes, { peers, peerLeases }: PeerView): DeadNodes {
+  const known = new Map(dead.entries().filter(([node]) => peerLeases.peers.has(node)));
+  const running = [...peers].filter(
+    ([name, { isVoter, node }]) => node?.ready === true && (isVoter || known.has(name)),
+  );
+  const deadCount = running.filter(([name]) => known.has(name)).length;
+  return deadCount * 2 > running.length + 1 ? new Map() : known;
+}

@@ -1,0 +1,134 @@
+/**
+ * Decides which ports of this node's addresses are steered, and to which pods. A steered packet skips kube-proxy's NAT
+ * rules, which in iptables mode also enforce the source ranges. In any doubt the port is therefore left to kube-proxy.
+ */
+import { type Family, formatIp, parseIp } from "../../../lib/address/ip.ts";
+import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
+import type { ServicePort } from "../../../lib/model/service.ts";
+import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
+import { toDisjointRanges } from "../addresses.ts";
+import type { DeadNodes } from "./dead-nodes.ts";
+import type { ServiceSummary } from "./services.ts";
+
+/** kube-proxy learns from its own watch that a pod is not ready, and updates its rules at most once a second. */
+const PROXY_LAG_MS = 5_000;
+
+interface Backend {
+  readonly ip: string;
+  readonly port: number;
+  readonly node: string;
+  readonly isReady: boolean;
+}
+
+/** A port with endpoints on a dead node, and ready ones elsewhere. */
+export interface AffectedPort {
+  readonly family: Family;
+  readonly address: string;
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+  /** The clients that may connect, as ranges that do not overlap; undefined if all may. */
+  readonly sources: readonly string[] | undefined;
+  readonly live: readonly Backend[];
+  /** Includes those that are no longer ready, since connections to them may still be open. */
+  readonly dead: readonly Backend[];
+}
+
+export interface SteeringInput {
+  /** The addresses that this node announces. */
+  readonly held: ReadonlySet<string>;
+  readonly deadNodes: DeadNodes;
+  readonly services: readonly ServiceSummary[];
+  readonly slicesOf: (service: string) => readonly SliceBackends[];
+}
+
+export function findAffectedPorts(input: SteeringInput): readonly AffectedPort[] {
+  const all = input.services.flatMap((service) =>
+    service.addresses
+      .filter((address) => input.held.has(address))
+      .flatMap((address) => service.ports.map((port) => ({ service, address, port }))),
+  );
+  const byPort = Map.groupBy(all, ({ address, port }) => `${address} ${port.protocol} ${port.port}`);
+  // If two Services claim the same port, it is unknown which one kube-proxy serves.
+  const unambiguous = [...byPort.values()].filter((claims) => claims.length === 1).flat();
+  return unambiguous.flatMap(({ service, address, port }) => planPort(input, service, address, port) ?? []);
+}
+
+function planPort(
+  { deadNodes, slicesOf }: SteeringInput,
+  service: ServiceSummary,
+  address: string,
+  port: ServicePort,
+): AffectedPort | undefined {
+  if (!service.isSteerable || port.protocol === "SCTP") return undefined;
+  const family = familyOf(address);
+  const slices = slicesOf(service.key);
+  if (!slices.some(({ endpoints }) => endpoints.some(({ node }) => deadNodes.has(node)))) return undefined;
+  const backends = backendsOf(slices, port, family);
+  const dead = backends.filter(({ node }) => deadNodes.has(node));
+  const live = backends.filter(({ node, isReady }) => isReady && !deadNodes.has(node));
+  // Whether ranges of only the other family restrict this one is kube-proxy's decision.
+  const ranges = service.sourceRanges?.filter((range) => familyOf(range) === family);
+  const sources = ranges && toDisjointRanges(ranges);
+  if (dead.length === 0 || live.length === 0 || sources?.length === 0) return undefined;
+  return { family, address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port, sources, live, dead };
+}
+
+/** A named port can have a different number in each slice, and an endpoint can be in two slices for a moment. */
+function backendsOf(slices: readonly SliceBackends[], port: ServicePort, family: Family): readonly Backend[] {
+  const byTarget = new Map<string, Backend>();
+  for (const { ports, endpoints } of slices) {
+    const target = ports.find(({ name, protocol }) => name === port.name && protocol === port.protocol)?.port;
+    for (const endpoint of endpoints) {
+      const ip = parseIp(endpoint.ip);
+      if (target === undefined || !ip.ok || ip.value.family !== family) continue;
+      const key = `${formatIp(ip.value)} ${target}`;
+      // A live pod may have been given the IP of one that is terminating.
+      if (byTarget.get(key)?.isReady !== true) byTarget.set(key, { ...endpoint, ip: formatIp(ip.value), port: target });
+    }
+  }
+  return [...byTarget.values()];
+}
+
+function familyOf(text: string): Family {
+  return text.includes(":") ? 6 : 4;
+}
+
+export function portKey({ protocol, address, port }: Pick<AffectedPort, "protocol" | "address" | "port">): string {
+  return `${protocol} ${address} ${port}`;
+}
+
+/**
+ * Until when each port needs a rule, by `portKey`: while a dead pod is listed as ready, and then for as long as
+ * kube-proxy may still use it. Ports that need none are left out.
+ */
+export function planRuleLifetimes(
+  ports: readonly AffectedPort[],
+  before: ReadonlyMap<string, number>,
+  now: number,
+): ReadonlyMap<string, number> {
+  const untilMs = (port: AffectedPort): number =>
+    port.dead.some(({ isReady }) => isReady)
+      ? Number.POSITIVE_INFINITY
+      : Math.min(before.get(portKey(port)) ?? now, now + PROXY_LAG_MS);
+  return new Map(ports.map((port) => [portKey(port), untilMs(port)] as const).filter(([, ms]) => ms > now));
+}
+
+/**
+ * The conntrack entries to delete, as keys for `isDoomed`. Deleting a UDP or unanswered entry only makes the next packet
+ * choose a pod again, so that happens at once. Deleting any other resets its connection, and waits for a confirmation.
+ */
+export function planDeletions(ports: readonly AffectedPort[], deadNodes: DeadNodes): ReadonlySet<string> {
+  return new Set(
+    ports.flatMap((port) =>
+      port.dead.flatMap(({ ip, node }) => {
+        const kinds = deadNodes.get(node)?.isConfirmed === true ? ["harmless", "open"] : ["harmless"];
+        return kinds.map((kind) => `${portKey(port)} ${ip} ${kind}`);
+      }),
+    ),
+  );
+}
+
+export function isDoomed(entry: ConntrackEntry, deletions: ReadonlySet<string>): boolean {
+  const kind = entry.protocol === "tcp" && entry.hasSeenReply ? "open" : "harmless";
+  return deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);
+}

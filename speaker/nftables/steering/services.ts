@@ -1,0 +1,23 @@
+import type { Json } from "../../../lib/model/decode.ts";
+import { parseService, type ServicePort, serviceKey } from "../../../lib/model/service.ts";
+import { isSteerable } from "../../../lib/model/steering.ts";
+
+/** The few fields that are cached per LoadBalancer Service, to save memory. */
+export interface ServiceSummary {
+  /** `namespace/name`. */
+  readonly key: string;
+  /** The addresses for which kube-proxy has rules. */
+  readonly addresses: readonly string[];
+  readonly ports: readonly ServicePort[];
+  /** All of `spec.loadBalancerSourceRanges`. The VirtualIP's copy is cut off, and is stale without a controller. */
+  readonly sourceRanges: readonly string[] | undefined;
+  readonly isSteerable: boolean;
+}
+
+export function summariseService(raw: Json): ServiceSummary | undefined {
+  const service = parseService(raw);
+  if (service === undefined) return undefined;
+  const { meta, ingress, ports, sourceRanges } = service;
+  const addresses = ingress.filter(({ ipMode }) => ipMode !== "Proxy").map(({ ip }) => ip);
+  return { key: serviceKey(meta), addresses, ports, sourceRanges, isSteerable: isSteerable(service) };
+}
