@@ -13,9 +13,13 @@ function integer(text: string): number {
 }
 
 function describe(lab: Lab): string {
+  const roleOf = (name: string, kind: string): string => {
+    if (lab.servers.some((server) => server.name === name)) return "node, server";
+    return kind === "control-plane" && lab.servers.length > 0 ? "gateway" : kind;
+  };
   const hosts = [lab.controlPlane, ...lab.nodes, ...lab.clients].map(
     ({ name, kind, ipv4, ipv6, mac }) =>
-      `  ${name.padEnd(4)} ${kind.padEnd(14)} ${ipv4.padEnd(12)} ${ipv6.padEnd(10)} ${mac}`,
+      `  ${name.padEnd(4)} ${roleOf(name, kind).padEnd(14)} ${ipv4.padEnd(12)} ${ipv6.padEnd(10)} ${mac}`,
   );
   return `${hosts.join("\n")}
 ${lab.kubernetesDescription}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
@@ -43,14 +47,15 @@ async function inherit(argv: readonly string[]): Promise<void> {
 interface UpFlags {
   readonly nodes: number;
   readonly clients: number;
+  readonly servers: number;
   readonly proxy: ProxyMode;
   readonly kubernetes?: KubernetesVersion;
   readonly taint: boolean;
 }
 
 async function up(flags: UpFlags): Promise<void> {
-  const { nodes, clients, proxy: proxyMode, kubernetes, taint: controlPlaneNode } = flags;
-  const lab = await startLab({ nodes, clients, proxyMode, kubernetes, controlPlaneNode, keep: true });
+  const { nodes, clients, servers, proxy: proxyMode, kubernetes, taint: controlPlaneNode } = flags;
+  const lab = await startLab({ nodes, clients, servers, proxyMode, kubernetes, controlPlaneNode, keep: true });
   console.log(`The lab is running.\n${describe(lab)}`);
 }
 
@@ -75,6 +80,7 @@ program
   .description("start the lab and leave it running")
   .option("--nodes <number>", "number of nodes: n1, n2, …", integer, defaultOptions.nodes)
   .option("--clients <number>", "number of clients outside the cluster: c1, c2, …", integer, defaultOptions.clients)
+  .option("--servers <number>", "run the control plane on 1 or 3 nodes, as k3s does, instead of on cp", integer, 0)
   .addOption(new Option("--proxy <mode>", "kube-proxy mode").choices(["nftables", "iptables"]).default("nftables"))
   .addOption(
     new Option("--kubernetes <version>", "use exactly this version, compiled if it is not available prebuilt").choices(

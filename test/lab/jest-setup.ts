@@ -51,6 +51,7 @@ export default async function setup(): Promise<void> {
   const startPodNetwork = await preparePodNetwork();
   jestGlobals.berthLab = await withLab({
     proxyMode: envChoice("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
+    servers: Number(envChoice("BERTH_LAB_SERVERS", ["0", "1", "3"]) ?? 0),
     kubernetes: envChoice("BERTH_LAB_KUBERNETES", kubernetesVersions),
   });
   await startPodNetwork?.(jestGlobals.berthLab.lab);

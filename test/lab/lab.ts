@@ -95,6 +95,10 @@ export class Lab {
   get nodes(): readonly LabNode[] {
     return this.#state.plan.nodes;
   }
+  /** The nodes that run the control plane. Its programs then have their node's name as a suffix. */
+  get servers(): readonly LabNode[] {
+    return this.#state.plan.servers;
+  }
   get clients(): readonly LabHost[] {
     return this.#state.plan.clients;
   }

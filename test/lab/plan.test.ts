@@ -48,9 +48,18 @@ describe("the plan of a lab", () => {
     expect(planLab({ ...defaultOptions, controlPlaneNode: false }).nodes.some((node) => node.controlPlane)).toBe(false);
   });
 
-  test.each([{ nodes: 0 }, { nodes: 10 }, { clients: 1.5 }, { clients: -1 }])("rejects %j", (wrong) => {
-    expect(() => planLab({ ...defaultOptions, ...wrong })).toThrow(expect.objectContaining({ code: "bad-flag" }));
+  test("with servers, the first nodes run the control plane and no node is tainted", () => {
+    const { servers, nodes } = planLab({ ...defaultOptions, nodes: 4, servers: 3 });
+    expect(servers.map(({ name }) => name)).toEqual(["n1", "n2", "n3"]);
+    expect(nodes.some((node) => node.controlPlane)).toBe(false);
   });
+
+  test.each([{ servers: 2 }, { servers: 3, nodes: 2 }, { nodes: 0 }, { nodes: 10 }, { clients: 1.5 }, { clients: -1 }])(
+    "rejects %j",
+    (wrong) => {
+      expect(() => planLab({ ...defaultOptions, ...wrong })).toThrow(expect.objectContaining({ code: "bad-flag" }));
+    },
+  );
 
   test("a node has routes to the other nodes' pods, a client has none, and the gateway has no default route", () => {
     const [n1, c1] = [plan.nodes[0], plan.clients[0]];

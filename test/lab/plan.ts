@@ -11,13 +11,18 @@ export interface LabOptions {
   readonly nodes: number;
   /** 1 to 9 outside clients, named c1, c2, … */
   readonly clients: number;
+  /**
+   * How many nodes run the control plane, as in k3s: 1 or 3, starting with n1. With 0 it runs on the host "cp", which is
+   * otherwise only the gateway and kubectl's way to the servers.
+   */
+  readonly servers: number;
   readonly proxyMode: ProxyMode;
   /**
    * Requires exactly this version. If undefined, an older version than the default is used when only that is available
    * prebuilt.
    */
   readonly kubernetes: KubernetesVersion | undefined;
-  /** Whether n1 carries the control-plane label and its NoSchedule taint, as a real cluster's first node does. */
+  /** Whether n1 carries the control-plane label and its NoSchedule taint, as with kubeadm. Not with `servers`. */
   readonly controlPlaneNode: boolean;
   /** Whether a Node's status has its IPv6 address too; its interface and its pods always have one. */
   readonly dualStackNodes: boolean;
@@ -48,12 +53,15 @@ export interface LabPlan {
   readonly options: LabOptions;
   readonly controlPlane: LabHost;
   readonly nodes: readonly LabNode[];
+  /** The nodes that run the control plane. */
+  readonly servers: readonly LabNode[];
   readonly clients: readonly LabHost[];
 }
 
 export const defaultOptions: LabOptions = {
   nodes: 3,
   clients: 2,
+  servers: 0,
   proxyMode: "nftables",
   kubernetes: undefined,
   controlPlaneNode: true,
@@ -93,7 +101,7 @@ function count(what: string, wanted: number): number {
   return wanted;
 }
 
-/** Computes the names and addresses of everything in a lab. Throws BerthError "bad-flag" for counts outside 1…9. */
+/** Computes the names and addresses of everything in a lab. Throws BerthError "bad-flag" for a wrong count. */
 export function planLab(options: LabOptions): LabPlan {
   const numbers = (upTo: number): number[] => Array.from({ length: upTo }, (_, index) => index + 1);
   const node = (number: number): LabNode => ({
@@ -101,12 +109,19 @@ export function planLab(options: LabOptions): LabPlan {
     kind: "node",
     podCidr4: `10.245.${number}.0/24`,
     podCidr6: `fd45:0:0:${number}::/64`,
-    controlPlane: options.controlPlaneNode && number === 1,
+    controlPlane: options.controlPlaneNode && options.servers === 0 && number === 1,
   });
+  const nodes = numbers(count("nodes", options.nodes)).map(node);
+  if (![0, 1, 3].includes(options.servers) || options.servers > nodes.length)
+    throw new BerthError(
+      "bad-flag",
+      `the lab supports 0, 1 or 3 servers and at most one per node, not ${options.servers}`,
+    );
   return {
     options,
     controlPlane: planHost("control-plane", "cp", 1),
-    nodes: numbers(count("nodes", options.nodes)).map(node),
+    nodes,
+    servers: nodes.slice(0, options.servers),
     clients: numbers(count("clients", options.clients)).map((number) => planHost("client", `c${number}`, 100 + number)),
   };
 }

@@ -180,6 +180,7 @@ export const entryPoints: readonly string[] = [
   "scripts/*.{ts,mjs}",
   "*.config.mjs",
   "test/lab/cli.ts",
+  "test/lab/cluster/api-forwarder.ts",
   "test/sim/cli.ts",
   "test/controller/mutation/setup.ts",
   "test/jest-environment.ts",

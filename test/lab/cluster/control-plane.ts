@@ -1,28 +1,40 @@
 import { join } from "node:path";
 import type { ProgramSpec } from "../host/programs.ts";
-import { type ClusterPaths, labPaths } from "../paths.ts";
-import { apiPort, type LabPlan, serviceCidrs } from "../plan.ts";
+import { type ClusterPaths, labPaths, sourceDir } from "../paths.ts";
+import { apiPort, type LabHost, type LabPlan, serviceCidrs } from "../plan.ts";
 import { kubeconfigOf } from "./credentials.ts";
 
 /** Controllers that need a cloud provider, or whose work the lab does itself. */
 const controllersOff = ["nodeipam", "ttl", "attachdetach", "persistentvolume-binder"];
 
-function etcd({ dataDir }: ClusterPaths): string[] {
+/** As in k3s. etcd's own defaults are a fifth of these. */
+const ETCD_TIMERS = ["--heartbeat-interval=500", "--election-timeout=5000"];
+/** With leader election, these programs exit when they cannot renew their Lease. */
+const RESTART_ON_EXIT = ["sh", "-c", 'while :; do "$@"; sleep 2; done', "sh"];
+
+function etcd(plan: LabPlan, host: LabHost, { dataDir }: ClusterPaths): string[] {
   const client = "http://127.0.0.1:2379";
-  const peer = "http://127.0.0.1:2380";
+  const peerOf = ({ ipv4 }: LabHost): string => `http://${plan.servers.length > 1 ? ipv4 : "127.0.0.1"}:2380`;
+  const members = (plan.servers.length > 0 ? plan.servers : [host]).map((one) => `${one.name}=${peerOf(one)}`);
   return [
-    ...["etcd", `--data-dir=${join(dataDir, "etcd")}`, "--unsafe-no-fsync", "--log-level=warn"],
+    ...["etcd", `--name=${host.name}`, `--data-dir=${join(dataDir, programName("etcd", host))}`],
+    ...["--unsafe-no-fsync", "--log-level=warn", ...(plan.servers.length > 1 ? ETCD_TIMERS : [])],
     ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
-    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=default=${peer}`],
+    ...[`--listen-peer-urls=${peerOf(host)}`, `--initial-advertise-peer-urls=${peerOf(host)}`],
+    `--initial-cluster=${members.join(",")}`,
   ];
 }
 
-function apiServer(plan: LabPlan, { pkiDir }: ClusterPaths): string[] {
+function programName(program: string, host: LabHost): string {
+  return host.kind === "node" ? `${program}-${host.name}` : program;
+}
+
+function apiServer(host: LabHost, { pkiDir }: ClusterPaths): string[] {
   const pki = (file: string): string => join(pkiDir, file);
   return [
     ...["kube-apiserver", "--etcd-servers=http://127.0.0.1:2379"],
     // This binds all addresses of the control plane's network namespace, not the host's.
-    ...["--bind-address=::", `--secure-port=${apiPort}`, `--advertise-address=${plan.controlPlane.ipv4}`],
+    ...["--bind-address=::", `--secure-port=${apiPort}`, `--advertise-address=${host.ipv4}`],
     ...[`--tls-cert-file=${pki("apiserver.crt")}`, `--tls-private-key-file=${pki("apiserver.key")}`],
     ...[`--client-ca-file=${pki("ca.crt")}`, "--authorization-mode=Node,RBAC"],
     ...["--enable-admission-plugins=NodeRestriction", "--allow-privileged"],
@@ -41,7 +53,7 @@ function controllerManager(paths: ClusterPaths): string[] {
   const { pkiDir } = paths;
   const kubeconfig = kubeconfigOf("controller-manager", paths);
   return [
-    ...["kube-controller-manager", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"],
+    ...["kube-controller-manager", `--kubeconfig=${kubeconfig}`, "--secure-port=0"],
     ...["--use-service-account-credentials", `--service-account-private-key-file=${join(pkiDir, "accounts.key")}`],
     ...[`--root-ca-file=${join(pkiDir, "ca.crt")}`, "--kube-api-qps=100", "--kube-api-burst=200"],
     `--controllers=*,${controllersOff.map((name) => `-${name}`).join(",")}`,
@@ -50,23 +62,34 @@ function controllerManager(paths: ClusterPaths): string[] {
 
 function scheduler(paths: ClusterPaths): string[] {
   const kubeconfig = kubeconfigOf("scheduler", paths);
-  return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"];
+  return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--secure-port=0"];
 }
 
-/** The control plane's programs. The first two start at once, the others once the API server responds. */
+/** The control plane's programs. `first` starts at once, and `second` once the API server responds. */
 export function controlPlanePrograms(
   plan: LabPlan,
   binary: string,
   paths: ClusterPaths = labPaths,
 ): { first: ProgramSpec[]; second: ProgramSpec[] } {
-  const { namespace } = plan.controlPlane;
-  const spec = (argv: readonly string[]): ProgramSpec => ({
-    name: argv[0] ?? "",
-    namespace,
-    argv: [binary, ...argv],
+  const hosts = plan.servers.length > 0 ? plan.servers : [plan.controlPlane];
+  const electsLeaders = hosts.length > 1;
+  const spec = (host: LabHost, argv: readonly string[], wrapper: readonly string[] = []): ProgramSpec => ({
+    name: programName(argv[0] ?? "", host),
+    namespace: host.namespace,
+    argv: [...wrapper, binary, ...argv],
   });
-  return {
-    first: [spec(etcd(paths)), spec(apiServer(plan, paths))],
-    second: [spec(controllerManager(paths)), spec(scheduler(paths))],
-  };
+  const first = hosts.flatMap((host) => [spec(host, etcd(plan, host, paths)), spec(host, apiServer(host, paths))]);
+  const second = hosts.flatMap((host) =>
+    [controllerManager(paths), scheduler(paths)].map((argv) =>
+      spec(host, [...argv, `--leader-elect=${electsLeaders}`], electsLeaders ? RESTART_ON_EXIT : []),
+    ),
+  );
+  return { first: [...first, ...forwarders(plan)], second };
+}
+
+/** With servers, every other node reaches the API server through a forwarder on 127.0.0.1, and kubectl through cp's. */
+function forwarders({ servers, nodes, controlPlane }: LabPlan): ProgramSpec[] {
+  const argv = [process.execPath, join(sourceDir, "cluster/api-forwarder.ts"), ...servers.map(({ ipv4 }) => ipv4)];
+  const hosts = servers.length === 0 ? [] : [controlPlane, ...nodes.slice(servers.length)];
+  return hosts.map((host) => ({ name: programName("api-forwarder", host), namespace: host.namespace, argv }));
 }

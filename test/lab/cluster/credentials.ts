@@ -24,7 +24,8 @@ function subjectsOf(plan: LabPlan): Subject[] {
     "kubernetes.default.svc",
     "kubernetes.default.svc.cluster.local",
   ];
-  const apiIps = [...kubernetesServiceIps, controlPlane.ipv4, controlPlane.ipv6, outsideLink.controlPlane, "127.0.0.1"];
+  const hostIps = [controlPlane, ...plan.servers].flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]);
+  const apiIps = [...kubernetesServiceIps, ...hostIps, outsideLink.controlPlane, "127.0.0.1"];
   return [
     {
       file: "apiserver",
@@ -99,7 +100,7 @@ export async function createCredentials(plan: LabPlan, paths: ClusterPaths = lab
     ...subjectsOf(plan).map((subject) => issue(pkiDir, subject)),
   ]);
   await runOrThrow(["openssl", "ec", "-in", `${accounts}.key`, "-pubout", "-out", `${accounts}.pub`]);
-  const inside = `https://${plan.controlPlane.ipv4}:${apiPort}`;
+  const inside = `https://${plan.servers.length > 0 ? "127.0.0.1" : plan.controlPlane.ipv4}:${apiPort}`;
   const users = ["controller-manager", "scheduler", "proxy", ...plan.nodes.map((node) => node.name)];
   await Promise.all([
     writeKubeconfig(pkiDir, kubeconfigPath, `https://${outsideLink.controlPlane}:${apiPort}`, "admin"),
