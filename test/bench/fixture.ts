@@ -12,7 +12,8 @@ export async function inNewLab(run: Benchmark): Promise<void> {
 }
 
 /** Uses the kept lab if BERTH_LAB=keep is set, and otherwise a new one. */
-export async function inSharedLab(run: Benchmark): Promise<void> {
-  const { lab, release } = await withLab();
+export async function inSharedLab(run: Benchmark, servers = 0): Promise<void> {
+  const { lab, release } = await withLab({ servers });
+  if (lab.servers.length !== servers) throw new Error(`this benchmark needs a lab with --servers ${servers}`);
   await run(new Berth(lab)).finally(release);
 }

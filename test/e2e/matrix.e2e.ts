@@ -16,9 +16,11 @@ import { runRow } from "../bench/matrix/run.ts";
 import { useBerth } from "./fixture.ts";
 
 const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
-const allNames = [...rows.map(({ name }) => name), MASS, ...deadNodeRows.map(({ name }) => name)];
+/** The other rows need a lab whose nodes are the servers. */
+const agentRows = deadNodeRows.filter(({ servers }) => servers === 0);
+const allNames = [...rows.map(({ name }) => name), MASS, ...agentRows.map(({ name }) => name)];
 const wanted = requestedRows === "" ? allNames : requestedRows.split(",");
-const wantedDeadNode = deadNodeRows.filter(({ name }) => wanted.includes(name));
+const wantedDeadNode = agentRows.filter(({ name }) => wanted.includes(name));
 const wantedOthers = wanted.filter((name) => !wantedDeadNode.some((row) => row.name === name));
 
 const MASS_GENEROUS_MS = 6_000;
@@ -65,7 +67,7 @@ function describeDeadNode(): void {
   test.each(wantedDeadNode.map((row) => [row.name, row] as const))(
     "%s",
     async (name, row) => {
-      for await (const result of runDeadNodeRow(berth, row, 1)) {
+      for await (const result of runDeadNodeRow(berth, row)) {
         console.log(`${name}: ${formatResult(result)}`);
         expect(missedLimits(row, row.within, result)).toEqual([]);
       }

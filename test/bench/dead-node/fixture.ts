@@ -1,18 +1,22 @@
-/** Two IPv4 Services, with the traffic policies Cluster and Local, that select the same two pods. */
-import { MOVE_TO_ANNOTATION } from "../../../lib/model/virtual-ip.ts";
+/** Services with the traffic policies Cluster and Local that select the same pods. */
+
+import { setAvoidDeadNodes } from "../../e2e/avoid-dead-nodes.ts";
 import { type Berth, MARK_PODS } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
+import { moveAddress } from "../../e2e/move.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
 import { berthProduct } from "../products.ts";
-import { measureOutage, PAIR, placePair, SHORT_OUTAGE_MS } from "./outage.ts";
+import { BACKENDS, measureOutage, placePods, prepareAddresses } from "./outage.ts";
 import type { DeadNodeResult, DeadNodeRow } from "./rows.ts";
 
 const ns = "dead-node";
 /** A speaker that was disconnected lists everything again, and cannot take an address until it has finished. */
 const RELIST_MS = 3_000;
+/** After a longer outage, the victim's watches back off. */
+const WATCHES_SURVIVE_MS = 20_000;
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };
 
 class DeadNodeFixture {
@@ -21,6 +25,7 @@ class DeadNodeFixture {
   #router: MonitoredRouter | undefined;
   #reconnectedAt = 0;
   #runs = 0;
+  #areWatchesDown = false;
 
   constructor(berth: Berth, row: DeadNodeRow) {
     this.#berth = berth;
@@ -30,15 +35,20 @@ class DeadNodeFixture {
   async build(): Promise<void> {
     const berth = this.#berth;
     const isBgp = this.#row.victim === "bgp";
-    const options = { namespace: ns, app: PAIR, annotations: { "berth.dev/pool": ns } };
+    const options = { namespace: ns, app: BACKENDS, annotations: { "berth.dev/pool": ns } };
     await berth.apply(
       namespace(ns),
-      pool(ns, [isBgp ? "10.50.0.2/31" : "10.99.0.244/31"], { autoAssign: false, ...(isBgp && { bgp: {} }) }),
+      pool(ns, isBgp ? ["10.50.0.2/31"] : ["10.99.0.244/31", "fd99::244/128"], {
+        autoAssign: false,
+        ...(isBgp && { bgp: {} }),
+      }),
       service("cluster", options),
       service("local", { ...options, policy: "Local" }),
+      ...(this.#row.setting === "steered" ? [service("ipv6", { ...options, ipFamilies: ["IPv6"] })] : []),
     );
     if (isBgp) await this.#startRouter();
-    await berth.setMarkPods(this.#row.markPods);
+    await berth.setMarkPods(this.#row.setting === "marked");
+    await setAvoidDeadNodes(berth, this.#row.setting === "steered");
     await berth.untilLayer2GroupIs(...(isBgp ? [] : berth.lab.nodes.map(({ name }) => name)));
   }
 
@@ -59,29 +69,38 @@ class DeadNodeFixture {
     await berth.kubectl("delete", "--ignore-not-found", `ippool/${ns}`, `bgpp/${ns}`);
     await this.#router?.stop();
     if (this.#row.victim === "bgp") await removeRemoteSegment([berth.lab.host(ROUTER_HOSTS.frr)]);
-    // Only a short outage leaves the victim's connections to the API server open.
-    if (!this.#row.markPods || this.#row.downMs > SHORT_OUTAGE_MS) await untilNodeWatchesResume(berth);
+    await this.#untilWatchesResume();
+  }
+
+  async #untilWatchesResume(): Promise<void> {
+    if (this.#areWatchesDown) await untilNodeWatchesResume(this.#berth);
+    this.#areWatchesDown = false;
+  }
+
+  /** The server that leads etcd. */
+  async #findLeader(): Promise<string> {
+    const { lab } = this.#berth;
+    const probe = async () => {
+      for (const { name } of lab.servers) {
+        const { stdout } = await lab.exec(name, [lab.toolsPath, "get", "http://127.0.0.1:2379/metrics"]);
+        if (stdout.includes("\netcd_server_is_leader 1")) return name;
+      }
+      return undefined;
+    };
+    return lab.waitFor("etcd to have a leader", probe, WAIT);
   }
 
   /** The pods follow the controllers, which is quicker than placing those. */
-  async #chooseNodes(): Promise<readonly [victim: string, survivor: string]> {
+  async #chooseNodes(): Promise<readonly [victim: string, ...survivors: string[]]> {
     const [active, standby] = await this.#berth.controllerNodes();
+    if (this.#row.servers > 0) {
+      const leader = await this.#findLeader();
+      return [leader, ...this.#berth.lab.nodes.map(({ name }) => name).filter((name) => name !== leader)];
+    }
     if (this.#row.victim === "controller") return [active, standby];
     const third = this.#berth.lab.nodes.find(({ name }) => name !== active && name !== standby)?.name ?? "";
     // The nodes take turns, because a speaker delays reconnecting if its BGP session fails repeatedly.
     return this.#row.victim === "bgp" && this.#runs % 2 === 1 ? [standby, third] : [third, standby];
-  }
-
-  async #move(address: string, node: string): Promise<void> {
-    const berth = this.#berth;
-    const request = async () => {
-      const { metadata, status } = await berth.vip(address);
-      if (status?.holder?.node === node) return true;
-      const annotation = `${MOVE_TO_ANNOTATION}=${node}/${status?.holder?.epoch}`;
-      await berth.kubectl("annotate", "--overwrite", "virtualip", metadata.name, annotation);
-      return undefined;
-    };
-    await berth.lab.waitFor(`${address} to move to ${node}`, request, WAIT);
   }
 
   async #untilRouted(router: MonitoredRouter, cluster: string, local: string): Promise<void> {
@@ -94,18 +113,26 @@ class DeadNodeFixture {
     await lab.waitUntil("the router to have every route and BFD session", isRouted, WAIT);
   }
 
-  async run(): Promise<DeadNodeResult> {
+  async run(downMs: number): Promise<DeadNodeResult> {
     const berth = this.#berth;
     const { lab } = berth;
     await berth.untilLeasesRenewed(this.#reconnectedAt + RELIST_MS);
-    const [victim, survivor] = await this.#chooseNodes();
-    await placePair(berth, [victim, survivor], ns);
+    await this.#untilWatchesResume();
+    const [victim, ...survivors] = await this.#chooseNodes();
+    await placePods(berth, [victim, ...survivors], ns);
     const [cluster, local] = await Promise.all([berth.address("cluster", ns), berth.address("local", ns)]);
-    const holder = this.#row.victim === "other" ? survivor : victim;
-    if (this.#router === undefined) await Promise.all([cluster, local].map((address) => this.#move(address, holder)));
-    else await this.#untilRouted(this.#router, cluster, local);
+    const addresses = {
+      cluster,
+      local,
+      ...(this.#row.setting === "steered" && { ipv6: await berth.address("ipv6", ns) }),
+    };
+    const holder = this.#row.victim === "other" ? (survivors[0] ?? "") : victim;
+    if (this.#router !== undefined) await this.#untilRouted(this.#router, cluster, local);
+    else await Promise.all(Object.values(addresses).map((address) => moveAddress(berth, address, holder)));
     const client = this.#router === undefined ? "c1" : "remote";
-    const outage = { namespace: ns, victim, client, addresses: { cluster, local }, downMs: this.#row.downMs };
+    await prepareAddresses(berth, client, Object.values(addresses));
+    this.#areWatchesDown = downMs > WATCHES_SURVIVE_MS;
+    const outage = { namespace: ns, victim, client, addresses, downMs };
     const watch = await PodWatch.start(lab);
     const { reconnectedAt, ...figures } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
     this.#reconnectedAt = reconnectedAt;
@@ -114,12 +141,16 @@ class DeadNodeFixture {
   }
 }
 
-/** Runs a row `times` times, and yields each result. Berth must be installed, and have no other pool. */
-export async function* runDeadNodeRow(berth: Berth, row: DeadNodeRow, times: number): AsyncGenerator<DeadNodeResult> {
+/** Runs a row once for each length of the outage, and yields each result. Berth must be installed, and have no other pool. */
+export async function* runDeadNodeRow(
+  berth: Berth,
+  row: DeadNodeRow,
+  outagesMs: readonly number[] = [row.downMs],
+): AsyncGenerator<DeadNodeResult> {
   const fixture = new DeadNodeFixture(berth, row);
   try {
     await fixture.build();
-    for (let run = 0; run < times; run += 1) yield await fixture.run();
+    for (const downMs of outagesMs) yield await fixture.run(downMs);
   } finally {
     await fixture.clear();
   }
@@ -129,4 +160,5 @@ export async function* runDeadNodeRow(berth: Berth, row: DeadNodeRow, times: num
 export async function cleanUpDeadNodeRows(berth: Berth): Promise<void> {
   await berth.kubectl("delete", "namespace", ns, "--ignore-not-found", "--wait=false");
   await berth.setMarkPods(MARK_PODS);
+  await setAvoidDeadNodes(berth, false);
 }

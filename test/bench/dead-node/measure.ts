@@ -1,8 +1,9 @@
 /**
- * `dead-node/…`: the time from the fault to the start of the last failed request, for the Service with policy Cluster.
- * Each row also prints that time for policy Local, and the time from the node's return until its pod serves again.
+ * `dead-node/…`: how many requests fail while a node is dead, for the Service with policy Cluster. Each row also prints
+ * that for its other Services, and the time from the node's return until its pod serves again. The last run of a row
+ * lasts 150 s, to show failures that come late or never end.
  *
- * Some runs take a second longer although the pod is marked on time. The likely cause is kube-proxy, which updates its
+ * Some runs fail for a second longer although the pod is marked on time. The likely cause is kube-proxy, which updates its
  * rules at most once a second.
  */
 import type { Berth } from "../../e2e/berth.ts";
@@ -14,42 +15,53 @@ import { type DeadNodeResult, type DeadNodeRow, deadNodeRows, formatResult, miss
 
 export const deadNodeNames: readonly string[] = deadNodeRows.map(({ name }) => name);
 
-/** A client sends 50 requests a second. `failedAfterReturn` is the sum over all runs. */
+const LONG_RUN_MS = 150_000;
+
+/** The samples are the failed requests of each run. `failedAfterReturn` is the sum over all runs. */
 export function failureSamples(all: readonly Failures[]): Required<Measurement> {
+  const max = (figure: keyof Failures): number => Math.round(Math.max(...all.map((one) => one[figure])));
   const also = {
-    failedP50: medianOf(all, ({ failed }) => failed),
-    failedMax: Math.max(...all.map(({ failed }) => failed)),
+    sentMax: max("sent"),
+    outageP50Ms: Math.round(medianOf(all, ({ outageMs }) => outageMs)),
+    outageMaxMs: max("outageMs"),
+    lastFailedMs: max("lastFailedMs"),
+    slowP50: medianOf(all, ({ slow }) => slow),
+    slowestMs: max("slowestMs"),
     failedAfterReturn: all.reduce((sum, { failedAfterReturn }) => sum + failedAfterReturn, 0),
   };
-  return { samples: all.map(({ lastFailedMs }) => lastFailedMs), also };
+  return { samples: all.map(({ failed }) => failed), also };
 }
 
 async function measureRow(berth: Berth, row: DeadNodeRow): Promise<void> {
-  const { name, goal, within } = row;
-  const times = runs(row.runs);
+  const { name, goal, within, downMs } = row;
+  const outagesMs = [...Array<number>(runs(row.runs) - 1).fill(downMs), Math.max(downMs, LONG_RUN_MS)];
   const results: DeadNodeResult[] = [];
   let broken = 0;
-  for await (const result of runDeadNodeRow(berth, row, times)) {
+  for await (const result of runDeadNodeRow(berth, row, outagesMs)) {
     const missed = missedLimits(row, { ...within, ...goal }, result).map((what) => `TARGET MISSED: ${what}`);
     broken += Number(missed.length > 0);
-    console.error(`bench: ${name} ${results.push(result)} of ${times}: ${formatResult(result)}`, ...missed);
+    console.error(`bench: ${name} ${results.push(result)} of ${outagesMs.length}: ${formatResult(result)}`, ...missed);
   }
-  const medianMs = medianOf(results, ({ failures }) => failures.cluster.lastFailedMs);
+  const { samples, also } = failureSamples(results.map(({ failures }) => failures.cluster));
+  const medianMs = medianOf(results, ({ failures }) => failures.cluster.outageMs);
   if (goal.median !== undefined && medianMs > goal.median)
     console.error(`bench: ${name}: TARGET MISSED: the median is ${medianMs} ms, expected at most ${goal.median}`);
-  const { samples, also } = failureSamples(results.map(({ failures }) => failures.cluster));
-  const local = failureSamples(results.map(({ failures }) => failures.local));
-  console.log(formatFigure({ name, unit: "ms", samples, also: { ...also, broken } }));
-  console.log(formatFigure({ name: `${name}/local`, unit: "ms", ...local }));
+  console.log(formatFigure({ name, unit: "failed", samples, also: { ...also, broken } }));
+  for (const other of ["ipv6", "local"] as const) {
+    const all = results.flatMap(({ failures }) => failures[other] ?? []);
+    if (all.length > 0) console.log(formatFigure({ name: `${name}/${other}`, unit: "failed", ...failureSamples(all) }));
+  }
   console.log(formatFigure({ name: `${name}/return`, unit: "ms", samples: results.map(({ returnMs }) => returnMs) }));
 }
 
 export async function measureDeadNodeRows(chosen: ReadonlySet<string>): Promise<void> {
-  const rows = deadNodeRows.filter(({ name }) => chosen.has(name));
-  if (rows.length === 0) return;
-  await inSharedLab(async (berth) => {
-    await berth.install();
-    for (const row of rows) await measureRow(berth, row);
-    await cleanUpDeadNodeRows(berth);
-  });
+  const chosenRows = deadNodeRows.filter(({ name }) => chosen.has(name));
+  for (const [servers, rows] of Map.groupBy(chosenRows, (row) => row.servers)) {
+    const measure = async (berth: Berth): Promise<void> => {
+      await berth.install();
+      for (const row of rows) await measureRow(berth, row);
+      await cleanUpDeadNodeRows(berth);
+    };
+    await inSharedLab(measure, servers);
+  }
 }

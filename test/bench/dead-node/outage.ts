@@ -1,35 +1,38 @@
 /**
  * Disconnects a node that runs one of a Service's pods, and reconnects it. This works with any load balancer.
  *
- * A client sends 50 requests a second to each Service, on new connections with a timeout of 1 s. The node returns as
- * soon as requests succeed again, but not before `downMs`.
+ * A client sends 50 requests a second to each Service, on new connections, and waits 10 s for each, as a browser would.
+ * The kernel's timeouts are the defaults. The lab's pods have no TIME_WAIT (test/lab/cluster/node-config.ts).
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isPodReady, type NodeObject, type PodObject } from "../../e2e/api-objects.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { setSysctls } from "../../lab/network/network.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
-import { countFailures, type Failures, successStreakMs } from "./requests.ts";
+import { countFailures, type Failures, type FaultTimes, successStreakMs } from "./requests.ts";
 
-/** The Deployment with the two pods. */
-export const PAIR = "pair";
-export const SHORT_OUTAGE_MS = 5_000;
-const REQUEST_INTERVAL_MS = 20;
+/** The Deployment behind the Services. */
+export const BACKENDS = "backends";
+export const REQUESTS_PER_SECOND = 50;
+export const REQUEST_TIMEOUT_MS = 10_000;
+/** Longer than a request's timeout, so that the node's return rescues none of the first requests. */
+export const SHORT_OUTAGE_MS = 15_000;
+/** Kubernetes marks a Node as not ready after about 50 s. */
+export const UNAIDED_OUTAGE_MS = 75_000;
 /** Lets the failure detectors start to probe a new holder. */
 const WARM_UP_MS = 1_500;
-/** A failure shows only after the request's timeout of 1 s, so this proves 2 s without one. */
-const RECOVERED_MS = 3_000;
+/** How long requests go on once the returned node's pod serves. */
+const AFTER_RETURN_MS = 3_000;
 const WAIT = { timeoutMs: 120_000, everyMs: 200 };
 
 interface Outage<Name extends string> {
   readonly namespace: string;
   readonly victim: string;
   readonly client: string;
-  /** `cluster` is the address of a Service with that traffic policy, whose requests reach both pods. */
+  /** `cluster` is the address of a Service with that traffic policy, whose requests reach every pod. */
   readonly addresses: Readonly<Record<Name | "cluster", string>>;
-  /** The node stays disconnected for this long, and until requests succeed again. */
+  /** How long the node stays disconnected. */
   readonly downMs: number;
 }
 
@@ -43,21 +46,6 @@ interface OutageResult<Name extends string> {
   readonly nodeReadyMs: number;
 }
 
-/**
- * A lost SYN leaves a conntrack entry that sends its source port to the dead pod for two minutes. One client reuses its
- * ports far sooner than the many clients that it stands for, so the entries must expire with their requests.
- */
-async function withoutStaleSyns<T>(lab: Lab, run: () => Promise<T>): Promise<T> {
-  const setTimeoutS = (seconds: string) =>
-    Promise.all(
-      lab.nodes.map(({ namespace }) =>
-        setSysctls(namespace, { "netfilter/nf_conntrack_tcp_timeout_syn_sent": seconds }),
-      ),
-    );
-  await setTimeoutS("1");
-  return run().finally(() => setTimeoutS("120"));
-}
-
 function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: number): Promise<true> {
   const probe = () => clients.every(({ results }) => successStreakMs(results) >= forMs) || undefined;
   return lab.waitFor(`requests to succeed for ${forMs} ms`, probe, WAIT);
@@ -68,7 +56,7 @@ function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: num
  * has caught up, it may send requests to a pod that the other nodes avoid.
  */
 async function untilVictimServes(lab: Lab, { namespace, victim }: Outage<never>, client: ConnectClient) {
-  const path = `/api/v1/namespaces/${namespace}/pods?labelSelector=app%3D${PAIR}&fieldSelector=spec.nodeName%3D${victim}`;
+  const path = `/api/v1/namespaces/${namespace}/pods?labelSelector=app%3D${BACKENDS}&fieldSelector=spec.nodeName%3D${victim}`;
   const isReady = async () => (await lab.get<{ items: PodObject[] }>(path)).items.some(isPodReady);
   await lab.waitUntil(`the pod on ${victim} to be ready`, isReady, WAIT);
   const readyAt = Date.now();
@@ -86,43 +74,50 @@ async function untilNodeReady(lab: Lab, node: string): Promise<number> {
   return Date.now();
 }
 
-export function measureOutage<Name extends string = never>(
+export async function measureOutage<Name extends string = never>(
   lab: Lab,
   outage: Outage<Name>,
 ): Promise<OutageResult<Name>> {
   const { victim, client, addresses, downMs } = outage;
-  return withoutStaleSyns(lab, async () => {
-    const connect = (address: string) => lab.connect(client, target(address), { everyMs: REQUEST_INTERVAL_MS });
-    const named = new Map(Object.entries<string>(addresses).map(([name, address]) => [name, connect(address)]));
-    const clients = [...named.values()];
-    const cluster = named.get("cluster") as ConnectClient;
-    try {
-      await untilVictimServes(lab, outage, cluster);
-      await untilSucceeding(lab, clients, WARM_UP_MS);
-      // Varies the phase of the probes and Lease renewals.
-      await sleep(Math.random() * 1_000);
-      const faultAt = Date.now();
-      await lab.pullCable(victim);
-      await sleep(downMs);
-      await untilSucceeding(lab, clients, RECOVERED_MS);
-      const reconnectedAt = Date.now();
-      await lab.plugCable(victim);
-      const [servedAt, readyAt] = await Promise.all([
-        untilVictimServes(lab, outage, cluster),
-        untilNodeReady(lab, victim),
-      ]);
-      await Promise.all(clients.map((one) => one.finish()));
-      const entries = [...named].map(([name, { results }]) => [name, countFailures(results, faultAt, reconnectedAt)]);
-      const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
-      return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs };
-    } finally {
-      await Promise.all([lab.plugCable(victim), ...clients.map(({ process }) => process.stop())]);
-    }
-  });
+  const options = { everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: REQUEST_TIMEOUT_MS };
+  const connect = (address: string) => lab.connect(client, target(address), options);
+  const named = new Map(Object.entries<string>(addresses).map(([name, address]) => [name, connect(address)]));
+  const clients = [...named.values()];
+  const cluster = named.get("cluster") as ConnectClient;
+  const stopClients = () => Promise.all(clients.map(({ process }) => process.stop("SIGTERM", 2 * REQUEST_TIMEOUT_MS)));
+  try {
+    await untilVictimServes(lab, outage, cluster);
+    await untilSucceeding(lab, clients, WARM_UP_MS);
+    // Varies the phase of the probes and Lease renewals.
+    await sleep(Math.random() * 1_000);
+    const beforeMs = Date.now();
+    await lab.pullCable(victim);
+    const afterMs = Date.now();
+    await sleep(downMs);
+    const reconnectedAt = Date.now();
+    await lab.plugCable(victim);
+    const [servedAt, readyAt] = await Promise.all([
+      untilVictimServes(lab, outage, cluster),
+      untilNodeReady(lab, victim),
+    ]);
+    await sleep(AFTER_RETURN_MS);
+    await stopClients();
+    const times: FaultTimes = { beforeMs, afterMs, returnMs: reconnectedAt };
+    const entries = [...named].map(([name, { results }]) => [name, countFailures(results, times)]);
+    const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
+    return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs };
+  } finally {
+    await Promise.all([lab.plugCable(victim), stopClients()]);
+  }
 }
 
-/** Moves the two pods to these nodes, unless they are there already. */
-export async function placePair(berth: Berth, nodes: readonly string[], namespace: string): Promise<void> {
-  await berth.apply(backend(PAIR, nodes.toSorted(), namespace, { cpu: "250m" }));
-  await berth.rollout(PAIR, namespace);
+/** Moves the pods to these nodes, one each, unless they are there already. */
+export async function placePods(berth: Berth, nodes: readonly string[], namespace: string): Promise<void> {
+  await berth.apply(backend(BACKENDS, nodes.toSorted(), namespace, { cpu: "250m" }));
+  await berth.rollout(BACKENDS, namespace);
+}
+
+/** Waits until the addresses work, and deletes the entries of lost SYNs, which an earlier run may have left. */
+export async function prepareAddresses(berth: Berth, client: string, addresses: readonly string[]): Promise<void> {
+  await Promise.all(addresses.map((address) => berth.waitUntilReachable(client, target(address))));
 }

@@ -1,23 +1,53 @@
 /** Pure functions over the requests of one client. Times are in milliseconds. */
 import type { ConnectResult } from "../../lab/network/spawned.ts";
 
+/** A healthy request takes a few milliseconds, and one that repeats its SYN at least a second. */
+const SLOW_MS = 500;
+/** While kube-proxy uses a dead pod, at least a third of the requests fail, so a second without one means it has stopped. */
+const RECOVERED_MS = 1_000;
+
+/** Since the Unix epoch. */
+export interface FaultTimes {
+  /** The cable was pulled between these two times. */
+  readonly beforeMs: number;
+  readonly afterMs: number;
+  readonly returnMs: number;
+}
+
 export interface Failures {
-  /** The requests that failed between the fault and the node's return. */
+  /** The requests between the fault and the node's return, including those that the fault interrupted. */
+  readonly sent: number;
   readonly failed: number;
-  /** From the fault to the start of the last of them, or 0 if none started after the fault. */
+  /** Those of the failed requests that had started before the fault. */
+  readonly failedInFlight: number;
+  /** The requests that succeeded after more than half a second, and the longest time that any success took. */
+  readonly slow: number;
+  readonly slowestMs: number;
+  /** From the fault to the start of the last request in the first series of failures, or 0 if there was none. */
+  readonly outageMs: number;
+  /** The same for the last failure of all. A lost SYN binds its source port to the dead pod for two minutes. */
   readonly lastFailedMs: number;
   /** The failed requests that started after the node's return. */
   readonly failedAfterReturn: number;
 }
 
-/** `faultMs` and `returnMs` count from the Unix epoch. A request that the fault interrupted counts as failed. */
-export function countFailures(results: readonly ConnectResult[], faultMs: number, returnMs: number): Failures {
-  const all = results.filter(({ ok, startMs, latencyMs }) => !ok && startMs + latencyMs >= faultMs);
+export function countFailures(
+  results: readonly ConnectResult[],
+  { beforeMs, afterMs, returnMs }: FaultTimes,
+): Failures {
+  const all = results.filter(({ startMs, latencyMs }) => startMs + latencyMs >= beforeMs);
   const during = all.filter(({ startMs }) => startMs < returnMs);
+  const failedMs = during.flatMap(({ ok, startMs }) => (ok ? [] : startMs - beforeMs)).sort((a, b) => a - b);
+  const latenciesMs = during.flatMap(({ ok, latencyMs }) => (ok ? latencyMs : []));
   return {
-    failed: during.length,
-    lastFailedMs: Math.max(0, ...during.map(({ startMs }) => startMs - faultMs)),
-    failedAfterReturn: all.length - during.length,
+    sent: during.length,
+    failed: failedMs.length,
+    failedInFlight: failedMs.filter((ms) => ms < afterMs - beforeMs).length,
+    slow: latenciesMs.filter((ms) => ms > SLOW_MS).length,
+    slowestMs: Math.max(0, ...latenciesMs),
+    outageMs: failedMs.reduce((endMs, ms) => (ms <= endMs + RECOVERED_MS ? Math.max(endMs, ms) : endMs), 0),
+    lastFailedMs: Math.max(0, ...failedMs),
+    failedAfterReturn: all.filter(({ ok, startMs }) => !ok && startMs >= returnMs).length,
   };
 }
 

@@ -1,30 +1,42 @@
-/** The rows of the fault matrix in which a node dies with one of a Service's two pods. */
-import { SHORT_OUTAGE_MS } from "./outage.ts";
+/** The rows of the fault matrix in which a node dies with one of a Service's pods. */
+import { REQUESTS_PER_SECOND, SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "./outage.ts";
 import type { Failures } from "./requests.ts";
 
-/** Upper limits in milliseconds, by the names of the figures in `missedLimits`. */
-type Limits = Readonly<Partial<Record<"cluster" | "local" | "return", number>>>;
+/** Upper limits, by the names of the figures in `missedLimits`. */
+type Limits = Readonly<
+  Partial<
+    Record<"clusterMs" | "localMs" | "failed" | "failedNew" | "slowestMs" | "failedAfterReturn" | "returnMs", number>
+  >
+>;
 
 export interface DeadNodeRow {
   readonly name: string;
   /**
-   * - `holder`: holds both addresses.
-   * - `controller`: holds both addresses, and runs the active controller.
+   * The Services have two pods, and the control plane has its own host:
+   * - `holder`: holds the addresses.
+   * - `controller`: holds the addresses, and runs the active controller.
    * - `other`: holds no address.
    * - `bgp`: is a next hop, with BFD, in a cluster without a layer 2 pool.
+   *
+   * Each of the three nodes has a pod, and the victim holds the addresses:
+   * - `only-server`: runs the whole control plane.
+   * - `leader-of-three`: leads etcd, and all nodes are servers.
    */
-  readonly victim: "holder" | "controller" | "other" | "bgp";
-  readonly markPods: boolean;
+  readonly victim: "holder" | "controller" | "other" | "bgp" | "only-server" | "leader-of-three";
+  /** "marked" has markPodsNotReady, and "steered" has avoidDeadNodes. */
+  readonly setting: "default" | "marked" | "steered";
+  readonly servers: 0 | 1 | 3;
   readonly downMs: number;
   readonly runs: number;
   /** The limits that must hold on a loaded machine. */
   readonly within: Limits;
-  /** The stricter limits for each benchmark run, and for the median of `cluster`. */
+  /** The stricter limits for each benchmark run, and for the median of `clusterMs`. */
   readonly goal: Limits & { readonly median?: number };
 }
 
 export interface DeadNodeResult {
-  readonly failures: Readonly<Record<"cluster" | "local", Failures>>;
+  /** `ipv6` is a second Service with the policy Cluster, which only the steered rows have. */
+  readonly failures: Readonly<Record<"cluster" | "local", Failures> & { ipv6?: Failures }>;
   readonly returnMs: number;
   readonly nodeReadyMs: number;
   /** How often the controller marked a pod as not ready. */
@@ -32,63 +44,89 @@ export interface DeadNodeResult {
   readonly wrongMarks: readonly string[];
 }
 
-const VICTIMS = ["holder", "controller", "other", "bgp"] as const;
+type Victim = DeadNodeRow["victim"];
+const AGENTS = ["holder", "controller", "other", "bgp"] as const;
+const SERVERS = ["only-server", "leader-of-three"] as const;
 const GOAL_MS = { holder: 2_000, controller: 2_000, other: 2_500, bgp: 15_000 } as const;
 
-function marked(victim: DeadNodeRow["victim"]): DeadNodeRow {
+function rowFor(setting: DeadNodeRow["setting"], victim: Victim) {
+  const servers = victim === "only-server" ? 1 : victim === "leader-of-three" ? 3 : 0;
+  return { name: `dead-node/${setting}/${victim}`, victim, setting, servers } as const;
+}
+
+function marked(victim: (typeof AGENTS)[number]): DeadNodeRow {
   const limitMs = GOAL_MS[victim];
   const median = victim === "holder" || victim === "controller" ? { median: 1_000 } : {};
+  const failed = (2 * limitMs * REQUESTS_PER_SECOND) / 1_000;
   return {
-    name: `dead-node/marked/${victim}`,
-    victim,
-    markPods: true,
-    downMs: SHORT_OUTAGE_MS,
+    ...rowFor("marked", victim),
+    downMs: victim === "bgp" ? 2 * SHORT_OUTAGE_MS : SHORT_OUTAGE_MS,
     runs: 20,
-    within: { cluster: 2 * limitMs, local: 3_000, return: 40_000 },
-    goal: { cluster: limitMs, local: limitMs, return: 20_000, ...median },
+    within: { clusterMs: 2 * limitMs, localMs: 3_000, failed, failedAfterReturn: 0, returnMs: 40_000 },
+    goal: { clusterMs: limitMs, localMs: limitMs, returnMs: 20_000, ...median },
   };
 }
 
 /** With policy Cluster, requests fail until Kubernetes marks the Node as not ready. */
-function unmarked(victim: DeadNodeRow["victim"]): DeadNodeRow {
-  const within = { cluster: 90_000, local: 3_000, return: 60_000 };
-  return { ...marked(victim), name: `dead-node/default/${victim}`, markPods: false, runs: 3, within, goal: {} };
+function unaided(victim: Victim): DeadNodeRow {
+  const within = { clusterMs: UNAIDED_OUTAGE_MS - 5_000, localMs: 3_000, failedAfterReturn: 0, returnMs: 60_000 };
+  return { ...rowFor("default", victim), downMs: UNAIDED_OUTAGE_MS, runs: 3, within, goal: {} };
+}
+
+/** The control plane fails over slowly or not at all, so failures have no limit until the node returns. */
+function withoutControlPlane(setting: "default" | "marked", victim: Victim): DeadNodeRow {
+  const within = { localMs: 3_000, failedAfterReturn: 0 };
+  return { ...rowFor(setting, victim), downMs: UNAIDED_OUTAGE_MS, runs: 1, within, goal: {} };
+}
+
+function steered(victim: Victim): DeadNodeRow {
+  const within = { failedNew: 0, failedAfterReturn: 0 };
+  return { ...rowFor("steered", victim), downMs: SHORT_OUTAGE_MS, runs: 10, within, goal: { slowestMs: 3_500 } };
 }
 
 const longOutage = { downMs: 300_000, runs: 1 };
 
 export const deadNodeRows: readonly DeadNodeRow[] = [
-  ...VICTIMS.map(marked),
+  ...AGENTS.map(marked),
   { ...marked("holder"), ...longOutage, name: "dead-node/5m/marked" },
-  ...VICTIMS.map(unmarked),
-  { ...unmarked("holder"), ...longOutage, name: "dead-node/5m/default" },
+  ...AGENTS.map(unaided),
+  { ...unaided("holder"), ...longOutage, name: "dead-node/5m/default" },
+  ...(["holder", "other", ...SERVERS] as const).map(steered),
+  ...SERVERS.flatMap((victim) => [withoutControlPlane("default", victim), withoutControlPlane("marked", victim)]),
 ];
 
 /** Returns a message for each limit that the run exceeded, and for wrong or missing marks. */
 export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeResult): readonly string[] {
   const { failures, returnMs, nodeReadyMs, marks, wrongMarks } = result;
-  const figures = {
-    cluster: failures.cluster.lastFailedMs,
-    local: failures.local.lastFailedMs,
+  const worst = (figure: (one: Failures) => number): number => Math.max(...Object.values(failures).map(figure));
+  const figures: Required<Limits> = {
+    clusterMs: failures.cluster.outageMs,
+    localMs: failures.local.outageMs,
+    failed: worst(({ failed }) => failed),
+    failedNew: worst(({ failed, failedInFlight }) => failed - failedInFlight),
+    slowestMs: worst(({ slowestMs }) => slowestMs),
+    failedAfterReturn: worst(({ failedAfterReturn }) => failedAfterReturn),
     // A pod cannot stay ready on a NotReady Node, whose kubelet first waits out a random back-off of up to a minute.
-    return: returnMs - nodeReadyMs,
+    returnMs: returnMs - nodeReadyMs,
   };
-  const late = (["cluster", "local", "return"] as const)
-    .filter((name) => figures[name] > (limits[name] ?? Number.POSITIVE_INFINITY))
-    .map((name) => `${name} is ${Math.round(figures[name])} ms, expected at most ${limits[name]}`);
+  const exceeded = (Object.entries(figures) as [keyof Limits, number][])
+    .filter(([name, figure]) => figure > (limits[name] ?? Number.POSITIVE_INFINITY))
+    .map(([name, figure]) => `${name} is ${Math.round(figure)}, expected at most ${limits[name]}`);
+  const expectsMarks = row.setting === "marked";
   return [
-    ...late,
-    ...(failures.cluster.failed === 0 ? ["no request reached the dead pod"] : []),
-    ...(marks > 0 === row.markPods ? [] : [`${marks} pods were marked`]),
+    ...exceeded,
+    ...(worst(({ failed, slow }) => failed + slow) === 0 ? ["no request reached the dead node"] : []),
+    ...(marks > 0 === expectsMarks || (expectsMarks && row.servers > 0) ? [] : [`${marks} pods were marked`]),
     ...wrongMarks,
   ];
 }
 
 export function formatResult({ failures, returnMs, nodeReadyMs, marks }: DeadNodeResult): string {
-  const services = Object.entries(failures).map(
-    ([name, { failed, lastFailedMs, failedAfterReturn }]) =>
-      `${name} ${failed} failed until ${Math.round(lastFailedMs)} ms, ${failedAfterReturn} after the return`,
-  );
+  const services = Object.entries(failures).map(([name, one]) => {
+    const [outageMs, lastMs, slowestMs] = [one.outageMs, one.lastFailedMs, one.slowestMs].map(Math.round);
+    const failed = `${one.failed} of ${one.sent} failed (${one.failedInFlight} in flight) for ${outageMs} ms, the last at ${lastMs} ms`;
+    return `${name} ${failed}, ${one.slow} slow (up to ${slowestMs} ms), ${one.failedAfterReturn} failed after the return`;
+  });
   const recovery = `the Node was Ready after ${nodeReadyMs} ms, and the pod served after ${Math.round(returnMs)} ms`;
   return [...services, `${marks} marked`, recovery].join("; ");
 }

@@ -11,9 +11,9 @@ test("shows the median and the 99th percentile of the figures that both products
 });
 
 test("compares a setting that only Berth has with MetalLB's default", () => {
-  const berth = { "dead-node/marked/holder": { samples: [600] } };
-  expect(rowsOf(formatTable(berth, { "dead-node/default/holder": { samples: [50_000] } }))).toEqual([
-    "| The same (Berth: markPodsNotReady) | 600 ms | 50000 ms | 1 | At most the documented target (1000): met |",
+  const berth = { "dead-node/steered/holder": { samples: [0] } };
+  expect(rowsOf(formatTable(berth, { "dead-node/default/holder": { samples: [1_200] } }))).toEqual([
+    "| The same (Berth: avoidDeadNodes) | 0 failed | 1200 failed | 1 | At most the documented target (0): met |",
   ]);
 });
 

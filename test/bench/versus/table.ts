@@ -22,23 +22,30 @@ export const ROWS = {
     goal: { text: "the documented target", limit: () => 500 },
   },
   "dead-node/default/holder": {
-    title: "The announcing node dies with one of two pods: until the last failed request",
-    unit: "ms",
+    title: "The announcing node dies with one of two pods: failed requests",
+    unit: "failed",
+  },
+  "dead-node/steered/holder": {
+    title: "The same (Berth: avoidDeadNodes)",
+    unit: "failed",
+    goal: { text: "the documented target", limit: () => 0 },
+    metallbFigure: "dead-node/default/holder",
   },
   "dead-node/marked/holder": {
     title: "The same (Berth: markPodsNotReady)",
-    unit: "ms",
-    goal: { text: "the documented target", limit: () => 1_000 },
+    unit: "failed",
     metallbFigure: "dead-node/default/holder",
   },
-  "dead-node/default/other": {
-    title: "Another node dies with one of two pods: until the last failed request",
-    unit: "ms",
+  "dead-node/default/other": { title: "Another node dies with one of two pods: failed requests", unit: "failed" },
+  "dead-node/steered/other": {
+    title: "The same (Berth: avoidDeadNodes)",
+    unit: "failed",
+    goal: { text: "the documented target", limit: () => 0 },
+    metallbFigure: "dead-node/default/other",
   },
   "dead-node/marked/other": {
     title: "The same (Berth: markPodsNotReady)",
-    unit: "ms",
-    goal: { text: "the documented target", limit: () => 2_500 },
+    unit: "failed",
     metallbFigure: "dead-node/default/other",
   },
   "planned-move": {

@@ -1,0 +1,27 @@
+/** Changes and observes the setting avoidDeadNodes in the lab. */
+import { readSteeringReport, type SteeringReport } from "../../lib/model/steering.ts";
+import { type Berth, berthNamespace, optionalManifestPath } from "./berth.ts";
+
+/** Turns the setting on or off as the manual says, and waits until that has taken effect on every node. */
+export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void> {
+  const daemonSet = ["-n", berthNamespace, "daemonset", "berth-speaker"];
+  const permissions = optionalManifestPath("avoid-dead-nodes");
+  if (on) {
+    await berth.kubectl("apply", "-f", permissions);
+    await berth.kubectl("patch", ...daemonSet, "--patch-file", optionalManifestPath("avoid-dead-nodes-patch"));
+    await berth.ready();
+  } else if ((await berth.kubectl("get", ...daemonSet, "-o", "jsonpath={.spec}")).includes("BERTH_AVOID_DEAD_NODES")) {
+    await berth.setSpeakerEnv("BERTH_AVOID_DEAD_NODES-");
+    await berth.kubectl("delete", "--ignore-not-found", "-f", permissions);
+  }
+  const hasTakenEffect = async () => {
+    const reports = await Promise.all(berth.lab.nodes.map(({ name }) => steeringReport(berth, name)));
+    if (reports.some((report) => (report?.isWorking ?? false) !== on)) throw new Error(JSON.stringify(reports));
+  };
+  await berth.lab.eventually(`avoidDeadNodes to be ${on}`, hasTakenEffect);
+}
+
+export async function steeringReport(berth: Berth, node: string): Promise<SteeringReport | undefined> {
+  const lease = await berth.speakerLease(node);
+  return lease && readSteeringReport(lease);
+}
