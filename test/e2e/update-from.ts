@@ -3,9 +3,11 @@ import { readFile } from "node:fs/promises";
 import { beforeAll, expect, test } from "@jest/globals";
 import { imageName } from "../../scripts/image/names.ts";
 import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
-import { type Berth, berthNamespace, target } from "./berth.ts";
+import { isPodReady } from "./api-objects.ts";
+import { type Berth, berthNamespace, manifestPath, target } from "./berth.ts";
 import { useTenantWithoutBerth } from "./fixture.ts";
 import { backend, onlyOn, pool, service } from "./manifests.ts";
+import { untilNodeWatchesResume } from "./node-watches.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 /** Creates the pool, which is named like the namespace, and its Services. Returns their addresses once they work. */
@@ -78,6 +80,31 @@ export function testUpdateFrom(commit: string): void {
       await berth.waitUntilReachable("c1", target(address));
     }
   }, 400_000);
+
+  if (commit === RELEASED_COMMITS.at(-1))
+    test("the live nodes can be updated and rolled back without disruption while a node is dead", async () => {
+      const applyOnLiveNodes = async (manifest: string, image: string): Promise<void> => {
+        await lab.apply(manifest);
+        const check = async () => {
+          const pods = [...(await berth.pods("speaker")), ...(await berth.pods("controller"))];
+          const live = pods.filter(({ spec }) => spec.nodeName !== "n1");
+          const states = live.map((pod) => [pod.spec.containers[0]?.image, isPodReady(pod)]);
+          expect(states).toEqual(Array(4).fill([image, true]));
+        };
+        await lab.eventually(`two speakers and two controllers to run ${image}`, check, { timeoutMs: 180_000 });
+      };
+      // n1 has no backend and holds no address. Kubernetes skips its pods in a rollout only once it is NotReady.
+      await lab.pullCable("n1");
+      try {
+        await berth.kubectl("wait", "node/n1", "--for=condition=Ready=Unknown", "--timeout=120s");
+        await during("dead-update", () => applyOnLiveNodes(manifestPath, imageName));
+        await during("dead-return", () => applyOnLiveNodes(released.manifestPath, `localhost/berth:${commit}`));
+      } finally {
+        await lab.plugCable("n1");
+      }
+      await untilNodeWatchesResume(berth);
+      await berth.ready();
+    }, 900_000);
 
   test("the released manifest works with the new image", async () => {
     const manifest = await readFile(released.manifestPath, "utf8");

@@ -7,7 +7,7 @@ import { runOrThrow } from "../host/run.ts";
 import { cacheDir } from "../paths.ts";
 
 /** The released commits, oldest first. */
-export const RELEASED_COMMITS = ["2b0f25c", "462cd09", "9f796b75"] as const;
+export const RELEASED_COMMITS = ["2b0f25c", "462cd09", "9f796b75", "4931c780"] as const;
 
 export interface Release {
   readonly archivePath: string;
