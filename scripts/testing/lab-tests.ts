@@ -4,8 +4,8 @@
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
  * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts). The rows are defined in
  *   test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts.
- * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`: a test that runs in a separate lab with that kube-proxy mode, pod
- *   network or Kubernetes version.
+ * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`: a test that runs in a separate lab with that
+ *   kube-proxy mode, pod network, Kubernetes version or control plane.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
  *   every `make test`.
  */
@@ -21,9 +21,8 @@ export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   bgp: 50,
   /** Unplugs a node's network cable. */
   "matrix/cable": 35,
-  "matrix/sigterm": 30,
-  /** A node dies with one of a Service's two pods, with markPodsNotReady. */
-  "matrix/dead-node/marked/holder": 35,
+  /** The only server dies with one of a Service's pods, with avoidDeadNodes and kube-proxy in iptables mode. */
+  "one-server/only-server": 65,
 };
 
 /**
@@ -82,12 +81,14 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   release: 270,
   /** Pools that overlap addresses which the cluster or its network uses. */
   "safe-pools": 90,
+  steering: 180,
   ui: 90,
   uninstall: 130,
   /** Includes the time to build the image of the latest Berth release, which the test updates from. */
-  update: 300,
-  /** The same for the two releases before it. */
+  update: 480,
+  /** The same for the first two releases, and for those in between. */
   "update-older": 590,
+  "update-previous": 300,
   uplink: 120,
   /**
    * The next three folders test the controller with a crash at every write and with random scenarios, and run the
@@ -115,13 +116,16 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/cpu": 45,
   "matrix/dead-node/5m/default": 350,
   "matrix/dead-node/5m/marked": 350,
-  "matrix/dead-node/default/bgp": 110,
-  "matrix/dead-node/default/controller": 90,
-  "matrix/dead-node/default/holder": 90,
-  "matrix/dead-node/default/other": 90,
-  "matrix/dead-node/marked/bgp": 70,
+  "matrix/dead-node/default/bgp": 150,
+  "matrix/dead-node/default/controller": 130,
+  "matrix/dead-node/default/holder": 130,
+  "matrix/dead-node/default/other": 130,
+  "matrix/dead-node/marked/bgp": 110,
   "matrix/dead-node/marked/controller": 50,
+  "matrix/dead-node/marked/holder": 50,
   "matrix/dead-node/marked/other": 50,
+  "matrix/dead-node/steered/holder": 70,
+  "matrix/dead-node/steered/other": 70,
   "matrix/drain": 30,
   "matrix/exclude": 25,
   "matrix/foreign": 50,
@@ -136,6 +140,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/node": 30,
   "matrix/notready": 80,
   "matrix/rollout": 40,
+  "matrix/sigterm": 30,
   "matrix/split": 40,
 };
 

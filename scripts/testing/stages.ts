@@ -89,10 +89,11 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
 
 /**
  * A test named `KEY/NAME`, such as "flannel/NAME", runs in a separate lab that is started with that key's environment
- * variable. All other tests share one lab.
+ * variables. All other tests share one lab.
  */
 const LAB_VARIANTS: Readonly<Record<string, string>> = {
   iptables: "BERTH_LAB_PROXY=iptables",
+  "one-server": "BERTH_LAB_SERVERS=1 BERTH_LAB_PROXY=iptables",
   flannel: "BERTH_LAB_NETWORK=flannel",
   cilium: "BERTH_LAB_NETWORK=cilium",
   "1.31": "BERTH_LAB_KUBERNETES=1.31",
@@ -155,7 +156,7 @@ function labStage(name: string, variant: string | undefined, tests: readonly str
     "./test/lab/jest-teardown.ts",
   ];
   const stage = jestStage(name, rootFiles, [...serialOptions, ...sharedLabOptions], 90);
-  const variantSetting = variant === undefined ? [] : [variant];
+  const variantSetting = variant?.split(" ") ?? [];
   const command = ["env", `BERTH_LAB_ROWS=${rows.join(",")}`, ...variantSetting, ...stage.command];
   return { ...stage, command, rootFiles, needs: "image" };
 }

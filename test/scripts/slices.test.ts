@@ -42,9 +42,12 @@ describe("the lab scenarios", () => {
   test("each is in exactly one tier, and the tiers list nothing else", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
-      ...files.filter((name) => name !== "matrix" && name !== "cilium"),
-      ...[...[...rows, ...deadNodeRows].map(({ name }) => name), MASS].map((name) => `matrix/${name}`),
+      ...files.filter((name) => !["matrix", "cilium", "only-server"].includes(name)),
+      ...[...[...rows, ...deadNodeRows.filter(({ servers }) => servers === 0)].map(({ name }) => name), MASS].map(
+        (name) => `matrix/${name}`,
+      ),
       "iptables/smoke",
+      "one-server/only-server",
       "flannel/smoke",
       "flannel/matrix/cable",
       ...["cilium", "matrix/cable", "matrix/dead-node/marked/holder"].map((name) => `cilium/${name}`),

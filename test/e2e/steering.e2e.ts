@@ -1,0 +1,114 @@
+/** With avoidDeadNodes, n3 dies with one of the pods while n2 holds the addresses. The tests run in order. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterEach, beforeAll, expect, test } from "@jest/globals";
+import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
+import type { Failures } from "../bench/dead-node/requests.ts";
+import type { ConnectClient } from "../lab/network/spawned.ts";
+import { setAvoidDeadNodes, steeringReport } from "./avoid-dead-nodes.ts";
+import { berthNamespace, optionalManifestPath } from "./berth.ts";
+import { useTenant } from "./fixture.ts";
+import { untilNodeWatchesResume } from "./node-watches.ts";
+import { SteeringFixture } from "./steering-fixture.ts";
+
+const fixture = useTenant("steering");
+const { lab, berth, tenant } = fixture;
+const steering = new SteeringFixture(fixture);
+
+beforeAll(async () => {
+  await berth.setMarkPods(false);
+  await steering.build();
+  await steering.moveTo("n2");
+}, 300_000);
+
+afterEach(async () => {
+  await Promise.all([steering.stopClients(), lab.heal()]);
+  await berth.untilLeasesRenewed(Date.now());
+  await berth.ready();
+  await steering.untilRulesAreGone();
+}, 300_000);
+
+const speakerOn = async (node: string) => ({ node, namespace: berthNamespace, pod: await berth.speakerOn(node) });
+
+function expectNoNewFailure(all: readonly Failures[]): void {
+  for (const { failed, failedInFlight } of all) expect(failed).toBe(failedInFlight);
+  expect(all.some(({ slow }) => slow > 0)).toBe(true);
+}
+
+/** From the fault until the first reply from another node's pod. */
+function resumedAfterMs({ results }: ConnectClient, faultMs: number): number {
+  const replies = results.filter(({ ok, node }) => ok && node !== "n3");
+  return Math.min(...replies.map(({ startMs, latencyMs }) => startMs + latencyMs)) - faultMs;
+}
+
+test("UDP flows resume, connections to the dead pod are reset, and those to a live pod are not", async () => {
+  const open = (node: string, mode: "stream" | "udp") =>
+    Promise.all(steering.addresses.map((address) => steering.connectToPodOn(node, address, mode)));
+  const [udp, toDead, toLive] = await Promise.all([open("n3", "udp"), open("n3", "stream"), open("n1", "stream")]);
+  const finishRequests = await steering.sendRequests();
+  const fault = await steering.pull("n3");
+  await sleep(SHORT_OUTAGE_MS);
+
+  expect(await steering.nodesWithRules()).toEqual(["n2"]);
+  const metrics = await berth.speakerMetrics("n2");
+  for (const address of steering.addresses)
+    expect(metrics).toContain(`berth_speaker_address_steered{address="${address}",dead_node="n3"} 1`);
+  const explanation = await berth.cli("c1", ["explain", "-n", tenant.ns, "svc/web"]);
+  expect(explanation.stdout).toMatch(/steer.*n3/);
+  expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
+  for (const flow of udp) expect(resumedAfterMs(flow, fault.beforeMs)).toBeLessThan(2_500);
+  for (const stream of toDead) {
+    expect(stream.results.flatMap(({ error }) => error ?? [])).toEqual(["connection reset by peer"]);
+    expect(resumedAfterMs(stream, fault.beforeMs)).toBeGreaterThan(4_000);
+    expect(resumedAfterMs(stream, fault.beforeMs)).toBeLessThan(10_000);
+  }
+  for (const stream of toLive) expect(await stream.finish()).toMatchObject({ failed: 0, connections: 1 });
+});
+
+test("a node that dies right after its speaker has shut down is avoided too", async () => {
+  const finishRequests = await steering.sendRequests();
+  // Without its kubelet, the speaker is not started again and the pods stay ready.
+  const speaker = await speakerOn("n3");
+  await lab.stopProgram("kubelet-n3");
+  try {
+    await lab.kill(speaker, "SIGTERM");
+    const isReleased = async () => (await berth.speakerLease("n3"))?.instance === "";
+    await lab.waitUntil("the Lease of n3 to be released", isReleased, { everyMs: 20 });
+    await sleep(1_000);
+    expect(await steering.nodesWithRules()).toEqual([]);
+    const fault = await steering.pull("n3");
+    await sleep(5_000);
+    expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
+  } finally {
+    await lab.plugCable("n3");
+    lab.startProgram("kubelet-n3");
+  }
+});
+
+test("the holder's next speaker goes on steering", async () => {
+  const finishRequests = await steering.sendRequests();
+  const fault = await steering.pull("n3");
+  const steersAroundN3 = async (other = "") => {
+    const report = await steeringReport(berth, "n2");
+    return report?.instance !== other && report?.deadNodes[0]?.node === "n3" ? report.instance : undefined;
+  };
+  const first = await lab.waitFor("n2 to steer around n3", () => steersAroundN3());
+  // The kubelet restarts the container before the other nodes take the addresses over.
+  await lab.kill(await speakerOn("n2"));
+  await lab.waitFor("the next speaker to steer around n3", () => steersAroundN3(first));
+  await sleep(2_000);
+  expect(await steering.nodesWithRules()).toEqual(["n2"]);
+  expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
+});
+
+test("without the permission, the speakers announce as usual and doctor says why they do not steer", async () => {
+  await untilNodeWatchesResume(berth);
+  await berth.kubectl("delete", "-f", optionalManifestPath("avoid-dead-nodes"));
+  await berth.restartSpeakers();
+  await berth.expectReachable(...steering.addresses);
+  const isReported = async () =>
+    expect((await berth.cli("c1", ["doctor", "--no-connect"])).stdout).toMatch(
+      /cannot\s+list\s+and\s+watch\s+Services/,
+    );
+  await lab.eventually("doctor to name the missing permission", isReported);
+  await setAvoidDeadNodes(berth, true);
+}, 300_000);
