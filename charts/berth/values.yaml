@@ -73,6 +73,9 @@ speaker:
   # Never announce from nodes labelled node.kubernetes.io/exclude-from-external-load-balancers, even if no other node is
   # eligible.
   strictExcludeLabel: false
+  # The holder of a layer 2 address sends no new connections to a dead node's pods, even while the API server is down.
+  # Recommended. Adds the NET_ADMIN capability to the speakers, and lets them read all Services.
+  avoidDeadNodes: false
   # Open TCP connections survive a planned move of a layer 2 address. Adds the NET_ADMIN capability to the speakers.
   keepConnections: false
   # How long after a move such a connection is kept.

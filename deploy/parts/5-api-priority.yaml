@@ -19,8 +19,8 @@ spec:
       # All speakers are one user, and so one flow: more queues would add no fairness. Each has one request in flight.
       queuing: { queues: 1, handSize: 1, queueLengthLimit: 1000 }
 ---
-# After the API server restarts, every speaker lists and watches five resources at once. The built-in level workload-low
-# queues 300 requests per user, and tells the rest to wait for up to 32 s.
+# After the API server restarts, every speaker lists and watches up to six resources at once. The built-in level
+# workload-low queues 300 requests per user, and tells the rest to wait for up to 32 s.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
 metadata:

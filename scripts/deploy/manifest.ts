@@ -13,6 +13,7 @@ export const chartManifestPath = join(root, "charts/berth/files/berth.yaml");
 export const chartCopies: readonly (readonly [copy: string, source: string])[] = [
   [chartManifestPath, manifestPath],
   [join(root, "charts/berth/files/defaults.yaml"), join(root, "charts/berth/values.yaml")],
+  [join(root, "charts/berth/files/avoid-dead-nodes.yaml"), join(root, "deploy/optional/avoid-dead-nodes.yaml")],
   [join(root, "charts/berth/files/prometheus-rules.yaml"), join(root, "deploy/optional/prometheus-rules.yaml")],
   [join(root, "charts/berth/files/mark-pods-not-ready.yaml"), join(root, "deploy/optional/mark-pods-not-ready.yaml")],
 ];

@@ -28,7 +28,7 @@
 {{- $_ := set $object.spec.updateStrategy.rollingUpdate "maxSurge" (ternary $maxSurge (atoi $maxSurge) (hasSuffix "%" $maxSurge)) }}
 {{- $container := first $object.spec.template.spec.containers }}
 {{- range list $container.readinessProbe $container.livenessProbe }}{{ $_ := set .httpGet "port" $values.speaker.probePort }}{{ end }}
-{{- if or $values.speaker.keepConnections $values.speaker.answerPing }}
+{{- if or $values.speaker.avoidDeadNodes $values.speaker.keepConnections $values.speaker.answerPing }}
 {{- $capabilities := $container.securityContext.capabilities }}
 {{- $_ := set $capabilities "add" (append $capabilities.add "NET_ADMIN") }}
 {{- end }}
@@ -38,6 +38,7 @@
   "BERTH_PROBE_PORT" (ternary "" $values.speaker.probePort (eq (int $values.speaker.probePort) 17473))
   "BERTH_UPLINK_CHECK" $values.speaker.uplinkCheck
   "BERTH_ANNOUNCE_EVERY" $values.speaker.announceEvery
+  "BERTH_AVOID_DEAD_NODES" $values.speaker.avoidDeadNodes
   "BERTH_KEEP_CONNECTIONS" $values.speaker.keepConnections
   "BERTH_CONNECTION_DRAIN_SECONDS" (ternary "" $values.speaker.connectionDrainSeconds (eq (int $values.speaker.connectionDrainSeconds) 3600))
   "BERTH_ANSWER_PING" $values.speaker.answerPing

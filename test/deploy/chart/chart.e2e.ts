@@ -86,6 +86,12 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "speaker.announceEvery=86400": ["speaker env.BERTH_ANNOUNCE_EVERY: 86400"],
   "speaker.metricsPort=7474": ["speaker env.BERTH_HEALTH_PORT: 7474"],
   "speaker.strictExcludeLabel=true": ["speaker env.BERTH_STRICT_EXCLUDE_LABEL: true"],
+  "speaker.avoidDeadNodes=true": [
+    "ClusterRole berth-avoid-dead-nodes: new",
+    "ClusterRoleBinding berth-avoid-dead-nodes: new",
+    NET_ADMIN,
+    "speaker env.BERTH_AVOID_DEAD_NODES: true",
+  ],
   "speaker.keepConnections=true": [NET_ADMIN, "speaker env.BERTH_KEEP_CONNECTIONS: true"],
   "speaker.connectionDrainSeconds=604800": ["speaker env.BERTH_CONNECTION_DRAIN_SECONDS: 604800"],
   "speaker.answerPing=true": [NET_ADMIN, "speaker env.BERTH_ANSWER_PING: true"],
@@ -130,6 +136,7 @@ const ALL_OBJECTS = [
   "networkpolicies.enabled=true",
   "prometheus.podMonitor.enabled=true",
   "prometheus.prometheusRule.enabled=true",
+  "speaker.avoidDeadNodes=true",
 ];
 
 /** Returns every scalar as text, with its path below `path`. Environment variables are keyed by name. */
@@ -372,6 +379,11 @@ describe("the chart", () => {
 
   test.each(effects)("$set has exactly the intended effect", async ({ set, changes }) => {
     expect(differences(plain, await render([set]))).toEqual(changes);
+  });
+
+  test("speaker.avoidDeadNodes and speaker.keepConnections add NET_ADMIN once", async () => {
+    const changes = differences(plain, await render(["speaker.avoidDeadNodes=true,speaker.keepConnections=true"]));
+    expect(changes.filter((change) => change.includes("capabilities"))).toEqual([NET_ADMIN]);
   });
 
   test("every value is covered by a test", () => {
