@@ -29,6 +29,7 @@ import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
 import { checkClocks } from "./clocks.ts";
 import { affectedInPool, type Finding, failure, skipped, warning } from "./finding.ts";
 import { checkLayer2GroupSize, checkSpeakers } from "./speakers.ts";
+import { checkSteering } from "./steering.ts";
 
 export interface DaemonSet {
   /** `namespace/name`. */
@@ -103,6 +104,14 @@ export function dataPlaneHints({ daemonSets = [] }: ClusterEnvironment): readonl
   return found.map(({ setting }) => setting);
 }
 
+/** The DaemonSets, or their variables, of network plugins that can handle Service traffic without kube-proxy. */
+const PROXY_REPLACEMENT = /^[^=]*\/(cilium|ovnkube-node)$|^FELIX_BPFENABLED=true$/i;
+
+function hasOtherDataPlane({ proxy, daemonSets = [] }: ClusterEnvironment): boolean {
+  const texts = daemonSets.flatMap(({ name, env }) => [name, ...env]);
+  return proxy?.mode === "ipvs" || texts.some((text) => PROXY_REPLACEMENT.test(text));
+}
+
 export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): readonly Finding[] {
   const generalFindings = [
     checkVersion(environment),
@@ -135,6 +144,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
     ...checkBgpPeers(snapshot),
     ...checkSpeakers(snapshot),
     ...checkClocks(snapshot),
+    ...checkSteering(snapshot, hasOtherDataPlane(environment)),
     ...checkLayer2GroupSize(snapshot),
     ...checkMarkPods(snapshot),
     ...problems,

@@ -10,6 +10,8 @@ export interface Finding {
   readonly isSkipped?: true;
   /** Set for something that may be intended, and therefore does not count as a problem. */
   readonly isWarning?: true;
+  /** Set for advice, which is not the result of a check and is not counted. */
+  readonly isRecommendation?: true;
   /** Set together with `affected`. `message` has both in one line. */
   readonly cause?: string;
   readonly affected?: readonly AffectedAddress[];

@@ -6,9 +6,11 @@ import { type Colourise, renderAffected } from "../output/status.ts";
 import { escapeControlCharacters, formatCount } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
+const SYMBOLS = { ...STATE_SYMBOLS, recommendation: ["bold", "→"] } as const;
+
 export function renderFindings(findings: readonly Finding[], colourise: Colourise): string {
   const lines = findings.flatMap((finding) => {
-    const [colour, symbol] = STATE_SYMBOLS[stateOf(finding)];
+    const [colour, symbol] = SYMBOLS[stateOf(finding)];
     const { message, cause = message, affected = [] } = finding;
     // The list may be cut short, so the addresses with a test result come first.
     const details = affected
@@ -19,7 +21,8 @@ export function renderFindings(findings: readonly Finding[], colourise: Colouris
   return [...lines, "", colourise("bold", formatCounts(findings))].join("\n");
 }
 
-function stateOf({ isGood, isSkipped, isWarning }: Finding): keyof typeof STATE_SYMBOLS {
+function stateOf({ isGood, isSkipped, isWarning, isRecommendation }: Finding): keyof typeof SYMBOLS {
+  if (isRecommendation) return "recommendation";
   if (isSkipped) return "skipped";
   if (!isGood) return "broken";
   return isWarning ? "open" : "ok";

@@ -5,6 +5,7 @@ import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { readProxyState, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { readSteeringReport } from "../../lib/model/steering.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { KUBE_PROXY_NOT_READY } from "../explain/holder.ts";
 import { formatList, MAX_NODES_LISTED } from "../output/text.ts";
@@ -59,6 +60,7 @@ function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readon
   const isolated = isInLayer2(lease) ? Object.keys(connectivity).filter((name) => !connectivity[name]) : [];
   // The node's kernel replies to ARP and NDP for these addresses even if another node announces them.
   const kernelOwned = kernelOwnedAddresses.filter((address) => !bgpOnly.has(address));
+  const steeringProblem = readSteeringReport(lease)?.problem ?? "";
   return [
     ...(readProxyState(lease) === "not-ready" ? [KUBE_PROXY_NOT_READY] : []),
     ...(isolated.length === 0
@@ -71,5 +73,6 @@ function listProblems(lease: SpeakerLease, bgpOnly: ReadonlySet<string>): readon
           `the kernel replies to ARP or NDP for ${formatList(kernelOwned)} (to find the interface, run on the node: ip -br address)`,
         ]),
     ...readNftablesReport(lease).problems,
+    ...(steeringProblem === "" ? [] : [steeringProblem]),
   ];
 }

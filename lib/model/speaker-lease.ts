@@ -156,7 +156,7 @@ export interface SpeakerNodeInfo {
   readonly dhcpReports?: string | undefined;
   /**
    * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through
-   * `readProxyState`, and never by speakers.
+   * `isProxyUnseen`, and never by speakers.
    */
   readonly proxyUnseenBy?: string | undefined;
   /** Whether the speaker is in the layer 2 group. It is written as a label, and read with `isInLayer2`. */
@@ -221,9 +221,14 @@ export function isRenewed(before: Renewal, after: Renewal): boolean {
 }
 
 /** "awaited": the speaker has just started, and cannot tell yet whether kube-proxy is late or has been replaced. */
-export function readProxyState({ meta, instance, nodeInfo }: SpeakerLease): "ready" | "awaited" | "not-ready" {
-  if (nodeInfo.proxyReady) return "ready";
-  return meta.annotations[PROXY_UNSEEN_ANNOTATION] === instance ? "awaited" : "not-ready";
+export function readProxyState(lease: SpeakerLease): "ready" | "awaited" | "not-ready" {
+  if (lease.nodeInfo.proxyReady) return "ready";
+  return isProxyUnseen(lease) ? "awaited" : "not-ready";
+}
+
+/** Whether nothing has listened on kube-proxy's health port since the speaker started. */
+export function isProxyUnseen({ meta, instance }: SpeakerLease): boolean {
+  return meta.annotations[PROXY_UNSEEN_ANNOTATION] === instance;
 }
 
 export function speakerLeaseName(node: string): string {
