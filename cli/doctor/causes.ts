@@ -3,13 +3,13 @@
  * address, but not Berth's announcement. Comparing the two therefore shows on which side a fault is.
  */
 
-import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { cidrRange, parseCidr, rangeContains } from "../../lib/address/range.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { PortMapping, ServiceDetails } from "../cluster/service-details.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
+import { clusterTrafficLinks } from "../explain/dead-nodes.ts";
 import type { Link } from "../explain/explanation.ts";
 import { findEntryPoint } from "../explain/holder.ts";
 import {
@@ -21,7 +21,7 @@ import {
 } from "../explain/next-steps.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { announcementLinks } from "../explain/service.ts";
-import { formatPorts, trafficLinks } from "../explain/traffic.ts";
+import { formatPorts } from "../explain/traffic.ts";
 import { formatList } from "../output/text.ts";
 
 export interface Target {
@@ -89,7 +89,7 @@ export function causeInCluster(snapshot: Snapshot, { service, address, port }: T
     // The remedy may be the message of a speaker's condition, which exists only as text.
     return text === undefined ? undefined : { type, details: text.replaceAll(address, ""), text };
   };
-  const traffic = trafficLinks(snapshot, { ...service, ports: [port] }, findDeadEndpoints(snapshot, [service]));
+  const traffic = clusterTrafficLinks(snapshot, { ...service, ports: [port] });
   const announcement = vipsOf(snapshot, address).flatMap((vip) => announcementLinks(snapshot, vip));
   return findFault("traffic", traffic) ?? findFault("announcement", announcement);
 }

@@ -4,7 +4,6 @@ import { type Owner, ownerOf } from "../../controller/ipam/allocation/allocation
 import { poolOf } from "../../controller/ipam/allocation/allocator.ts";
 import { findReservedAddress } from "../../controller/ipam/pools/pools.ts";
 import { IPS_ANNOTATION } from "../../controller/ipam/rules/requests.ts";
-import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -13,6 +12,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
+import { clusterTrafficLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
@@ -25,7 +25,6 @@ import {
   serviceSpecLink,
   serviceWarningLinks,
 } from "./service.ts";
-import { trafficLinks } from "./traffic.ts";
 
 export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   const { allocations } = snapshot.context;
@@ -52,7 +51,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   const serviceLinks = services.flatMap((service) => {
     const specLink = serviceSpecLink(service);
     const heading = { ...specLink, lines: [serviceKey(service.meta), ...specLink.lines] };
-    const traffic = trafficLinks(snapshot, service, findDeadEndpoints(snapshot, [service]));
+    const traffic = clusterTrafficLinks(snapshot, service);
     return [heading, ...serviceWarningLinks(snapshot, service), ...traffic];
   });
   const allLinks = [...links, ...externalLinks, ...serviceLinks, ...announcementLinks(snapshot, owner.vip)];

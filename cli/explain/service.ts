@@ -10,7 +10,6 @@ import { planService } from "../../controller/ipam/assignment/plan.ts";
 import { findSplitKeys } from "../../controller/ipam/assignment/split-keys.ts";
 import { otherWriterMessage } from "../../controller/ipam/rules/other-writers.ts";
 import { describeUnknownAnnotations } from "../../controller/ipam/rules/unknown-annotations.ts";
-import { findDeadEndpoints } from "../../controller/view/dead-nodes.ts";
 import { hasActiveController, noControllerMessage } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
@@ -21,6 +20,7 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
+import { clusterTrafficLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
@@ -28,7 +28,6 @@ import { servicePrefixLinks } from "./ipv6-prefix.ts";
 import { buildExplanationWithTest } from "./next-steps.ts";
 import { describePools } from "./pools.ts";
 import { returnRouteLinks } from "./return-route.ts";
-import { trafficLinks } from "./traffic.ts";
 
 export function explainService(snapshot: Snapshot, service: ServiceDetails): Explanation {
   const subject = `Service ${serviceKey(service.meta)}`;
@@ -44,7 +43,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Exp
     ...vips.flatMap((vip) => leaseLinks(vip, snapshot.wallMs)),
     ...sharingLinks(snapshot, vips),
     ...serviceWarningLinks(snapshot, service),
-    ...trafficLinks(snapshot, service, findDeadEndpoints(snapshot, [service])),
+    ...clusterTrafficLinks(snapshot, service),
     ...vips.flatMap((vip) => announcementLinks(snapshot, vip)),
   ];
   const vip = vips.find(({ address }) => address === service.ingress[0]?.ip) ?? vips[0];

@@ -34,6 +34,7 @@ import { type DeadEndpointsRow, deadEndpointProblems, findDeadEndpoints } from "
 import { findDhcpCauses, findLeases, type LeaseRow, leaseRow } from "./dhcp.ts";
 import { findPrefixState, formatSuffixes } from "./ipv6-prefix.ts";
 import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
+import { withoutSteered } from "./steering.ts";
 import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
@@ -138,7 +139,7 @@ export function buildStatus(view: ClusterView, namespace?: string): Status {
   });
   const endpointsOnDeadNodes = findDeadEndpoints(view, services);
   const problemDetails = mergeProblems([
-    ...deadEndpointProblems(endpointsOnDeadNodes),
+    ...deadEndpointProblems(withoutSteered(view, endpointsOnDeadNodes)),
     ...clusterMessages(view, causes).map(clusterProblem),
     ...[...unserved, ...addresses].flatMap(({ problems }) => problems),
   ]);
