@@ -3,7 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { readGonePeers } from "../../../lib/model/dead-nodes.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
-import { allViolations, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
+import { allViolations, FOR_LONG_MS, firstSeeds, runUntil, settledCluster } from "../fixtures.ts";
 import { describeRun, randomRun } from "../random/random-run.ts";
 import type { Cluster } from "../world/cluster.ts";
 
@@ -34,6 +34,18 @@ describe("reports of gone peers", () => {
     const { cluster, holder, others } = settledCluster({ addresses: 8 });
     injectFault(cluster, "dead-port", holder, FOR_LONG_MS);
     expect(reportsDuring(cluster, 5_000)).toEqual(others.map((node) => `${node}>${holder}`));
+  });
+});
+
+describe.each(["probesAllPeers", "avoidsDeadNodes"])("with %s", (setting) => {
+  test.each([0, 100, 15_000])("a node that dies %i ms after its Lease was released is reported within 2.5 s", (ms) => {
+    const { cluster, holder, others } = settledCluster({ [setting]: true });
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    runUntil(cluster, () => cluster.api.leases.get(holder)?.instance === "", 10_000);
+    expect(reportsDuring(cluster, ms)).toEqual([]);
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(2_500);
+    expect(reports(cluster)).toEqual(others.map((node) => `${node}>${holder}`));
   });
 });
 

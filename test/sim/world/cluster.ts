@@ -38,6 +38,8 @@ export interface ClusterOptions {
   readonly drift?: number;
   /** The speakers probe as they do with markPodsNotReady. Default false. */
   readonly probesAllPeers?: boolean;
+  /** The speakers probe, and keep track of dead nodes, as they do with avoidDeadNodes. Default false. */
+  readonly avoidsDeadNodes?: boolean;
   /** A deliberate bug, to check that the simulation detects it. */
   readonly mutation?: Mutation;
   /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
@@ -144,6 +146,7 @@ export class Cluster {
     const network = new SimNetwork({ segment, nodes, off }, this.transcript, timeline, random, reportViolation);
     network.hasGateway = this.#options.gateway ?? true;
     network.isUnnumbered = this.#options.unnumbered ?? false;
+    network.deliversNodeAlarms = this.#options.avoidsDeadNodes ?? false;
     return network;
   }
 
@@ -185,6 +188,7 @@ export class Cluster {
     });
     this.processes.set(node, [...(this.processes.get(node) ?? []), process]);
     if (this.#options.probesAllPeers === true) process.post({ type: "probe-all-peers", isEnabled: true });
+    if (this.#options.avoidsDeadNodes === true) process.post({ type: "avoid-dead-nodes", isEnabled: true });
     if (this.#paused.has(node)) process.pause();
     return process;
   }

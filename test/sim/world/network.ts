@@ -60,6 +60,8 @@ export class SimNetwork {
   hasGateway = true;
   /** The nodes have no address here, not even a link-local one; their IPv4 addresses are on another interface. */
   isUnnumbered = false;
+  /** Whether speakers receive broadcast probes for a node's own address, the alarms about a node that holds nothing. */
+  deliversNodeAlarms = false;
   /** Whether kernels reply to probes for their nodes' addresses. */
   kernelsReply = true;
   readonly #transcript: Transcript | undefined;
@@ -231,10 +233,10 @@ export class SimNetwork {
     const owner = this.#owners.get(address);
     if (owner !== undefined) {
       // The kernel replies for the node's own address regardless of the speaker.
-      if (!this.kernelsReply || owner === from || (mac !== "" && mac !== this.#mac(owner))) return;
       const lateMs = this.replyDelaysMs.get(owner);
-      this.#deliver(from, owner, () => this.#deliver(owner, from, () => arrive(this.#mac(owner)), lateMs));
-      return;
+      if (this.kernelsReply && owner !== from && (mac === "" || mac === this.#mac(owner)))
+        this.#deliver(from, owner, () => this.#deliver(owner, from, () => arrive(this.#mac(owner)), lateMs));
+      if (mac !== "" || !this.deliversNodeAlarms) return;
     }
     this.#requestForeignHost(from, address, mac, arrive);
     // A request without a sender address is an RFC 5227 probe, not an alarm.

@@ -1,0 +1,146 @@
+/** Which nodes the speakers steer around with avoidDeadNodes. */
+import { describe, expect, test } from "@jest/globals";
+import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
+import { nodesToAvoid } from "../../../speaker/nftables/steering/dead-nodes.ts";
+import { IS_FULL } from "../../scale.ts";
+import { injectFault } from "../faults.ts";
+import { allViolations, FOR_LONG_MS, firstSeeds, heldBy, runUntil, settledCluster } from "../fixtures.ts";
+import { describeRun, randomRun } from "../random/random-run.ts";
+import type { Cluster, ClusterOptions } from "../world/cluster.ts";
+import { nodeObject } from "../world/objects.ts";
+
+const SEEDS = firstSeeds(IS_FULL ? 2 : 1);
+
+const settled = (options: Partial<ClusterOptions>) =>
+  settledCluster({ avoidsDeadNodes: true, hosts: false, ...options });
+
+/** The nodes that a node's speaker avoids. With `onlyConfirmed`, those whose pods' connections it would reset. */
+function avoidedBy(cluster: Cluster, node: string, onlyConfirmed = false): readonly string[] {
+  return (cluster.processes.get(node) ?? []).flatMap(({ deadNodes, state }) =>
+    [...nodesToAvoid(deadNodes, state)].filter(([, dead]) => dead.isConfirmed || !onlyConfirmed).map(([name]) => name),
+  );
+}
+
+const confirmedBy = (cluster: Cluster, node: string) => avoidedBy(cluster, node, true);
+
+/** Runs the cluster, and returns everything that `read` returned meanwhile. */
+function seenDuring(cluster: Cluster, forMs: number, read: () => readonly string[]): readonly string[] {
+  const seen = new Set<string>();
+  for (let ms = 0; ms < forMs; ms += 50) {
+    cluster.run(50);
+    for (const one of read()) seen.add(one);
+  }
+  return [...seen].sort();
+}
+
+/** Eight nodes, so that some holders do not monitor the idle node. */
+function withIdleNode(options: Partial<ClusterOptions>) {
+  const { cluster } = settled({ nodes: 8, addresses: 7, ...options });
+  const holders = cluster.names.filter((node) => heldBy(cluster, node).length > 0);
+  return { cluster, holders, idle: cluster.names.find((node) => !holders.includes(node)) ?? "" };
+}
+
+describe.each(SEEDS)("seed %i", (seed) => {
+  test.each([
+    ["down", false],
+    ["up", true],
+  ])("every holder avoids a dead node that holds nothing until it returns, with the API server %s", (_, isApiUp) => {
+    const { cluster, holders, idle } = withIdleNode({ seed });
+    const avoided = () => holders.map((node) => avoidedBy(cluster, node).join());
+    expect(holders.length).toBeGreaterThan(3);
+    cluster.setApiUp(isApiUp);
+    cluster.setApiReachable(idle, false);
+    injectFault(cluster, "power", idle, 50_000);
+    cluster.run(2_000);
+    expect(avoided()).toEqual(holders.map(() => idle));
+    expect(seenDuring(cluster, 3_000, () => holders.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
+    const confirming = () => holders.filter((node) => confirmedBy(cluster, node).includes(idle));
+    expect(seenDuring(cluster, 5_000, confirming)).toEqual(holders);
+    // With the API server up, the Lease expires and the Node turns NotReady. At the end, the node replies again.
+    expect(seenDuring(cluster, 45_000, avoided)).toEqual([idle]);
+    cluster.heal();
+    cluster.run(20_000);
+    expect(cluster.names.flatMap((node) => avoidedBy(cluster, node))).toEqual([]);
+    expect(allViolations(cluster)).toEqual([]);
+  });
+
+  test("the successor avoids a holder that died with the API server", () => {
+    const { cluster, holder } = settled({ seed, nodes: 6 });
+    cluster.setApiUp(false);
+    injectFault(cluster, "power", holder, FOR_LONG_MS);
+    cluster.run(2_000);
+    expect(cluster.moves.map(({ node }) => avoidedBy(cluster, node))).toEqual([[holder]]);
+  });
+
+  test("every holder avoids a node that dies right after its speaker released its Lease", () => {
+    const { cluster, holders, idle } = withIdleNode({ seed });
+    injectFault(cluster, "sigterm", idle, FOR_LONG_MS);
+    runUntil(cluster, () => cluster.api.leases.get(idle)?.instance === "", 5_000);
+    injectFault(cluster, "power", idle, FOR_LONG_MS);
+    cluster.run(2_500);
+    expect(holders.map((node) => avoidedBy(cluster, node))).toEqual(holders.map(() => [idle]));
+  });
+
+  test("a node that gets its first address later learns of a dead node from the repeated alarms", () => {
+    const { cluster, holder, others } = settled({ seed, nodes: 8 });
+    const [dead = ""] = others;
+    const successor =
+      others.find(
+        (node) =>
+          !nodesMonitoredBy(
+            node,
+            cluster.names.filter((name) => name !== node),
+          ).has(dead) && node !== dead,
+      ) ?? "";
+    injectFault(cluster, "power", dead, FOR_LONG_MS);
+    cluster.run(3_000);
+    expect(avoidedBy(cluster, successor)).toEqual([]);
+    for (const node of [holder, ...others])
+      if (node !== successor && node !== dead) cluster.api.putNode(node, nodeObject({ outOfService: true }));
+    runUntil(cluster, () => cluster.moves.some(({ node }) => node === successor), 15_000, 50);
+    cluster.run(2_000);
+    expect(avoidedBy(cluster, successor)).toEqual([dead]);
+  });
+
+  test("stopping only the speaker gives no verdict that its node is gone", () => {
+    const { cluster, holder } = settled({ seed });
+    injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    const verdicts = () =>
+      [...cluster.processes.values()]
+        .flat()
+        .flatMap(({ state }) => [...state.verdicts.values()].map(({ kind }) => kind));
+    expect(seenDuring(cluster, 20_000, verdicts)).not.toContain("gone");
+    expect(cluster.api.leases.get(holder)?.instance).toBe("");
+  });
+
+  test.each(["dead-port", "unplug", "partition"] as const)("a node that is isolated by %s avoids none", (fault) => {
+    const { cluster, holder } = settled({ seed, nodes: 5, addresses: 5 });
+    cluster.setApiReachable(holder, false);
+    injectFault(cluster, fault, holder, 15_000);
+    expect(seenDuring(cluster, 20_000, () => avoidedBy(cluster, holder))).toEqual([]);
+  });
+
+  test("frame loss and stalls confirm no node, even without the API server", () => {
+    const { cluster, holder } = settled({ seed, nodes: 6, addresses: 4 });
+    cluster.setApiUp(false);
+    injectFault(cluster, "lossy", holder, FOR_LONG_MS);
+    for (const node of cluster.names) injectFault(cluster, "stalls", node, FOR_LONG_MS);
+    expect(seenDuring(cluster, 30_000, () => cluster.names.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
+  });
+
+  test("a short outage ends without the API server", () => {
+    const { cluster, holder, others } = settled({ seed });
+    const [other = ""] = others;
+    cluster.setApiUp(false);
+    injectFault(cluster, "dead-port", other, 2_000);
+    cluster.run(2_000);
+    expect(avoidedBy(cluster, holder)).toEqual([other]);
+    cluster.run(1_000);
+    expect(avoidedBy(cluster, holder)).toEqual([]);
+  });
+
+  test("the election keeps its guarantees under random faults", () => {
+    const run = randomRun({ seed, nodes: 3, addresses: 2, faults: 8, avoidsDeadNodes: true });
+    expect(run.violations.length === 0 ? "" : describeRun(run)).toBe("");
+  });
+});
