@@ -1,0 +1,72 @@
+import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
+import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { initialPeers, stepPeers } from "../../../speaker/lease/peer-leases.ts";
+import type { PeerView } from "../../../speaker/nftables/steering/dead-nodes.ts";
+
+export const VIP = "10.0.0.200";
+export const VIP6 = "fd00::200";
+
+export function lease(node: string, renewTime = "t0", annotations = {}, instance = "old/1"): SpeakerLease {
+  const spec = { renewTime, holderIdentity: instance };
+  const parsed = parseSpeakerLease({
+    metadata: { name: `berth-speaker-${node}`, resourceVersion: renewTime, annotations },
+    spec,
+  });
+  if (parsed === undefined) throw new Error("invalid Lease");
+  return parsed;
+}
+
+/** The view of n1, which reaches its peers on eth0 and last saw every Lease renewed at time 0. */
+export function healthyView(nodes = 3): PeerView {
+  const names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
+  const others = names.slice(1);
+  const view = {
+    peers: new Map(others.map((name) => [name, { isVoter: true, node: { ready: true } }])),
+    peerLeases: initialPeers("n1", 0),
+    verdicts: new Map(),
+    reachedPaths: new Set(others.map((name) => `${name} eth0`)),
+    listening: { interfaces: ["eth0", "eth1"] },
+  };
+  return names.reduce<PeerView>((before, name) => withRenewal(before, name, 0), view);
+}
+
+export function withRenewal<View extends PeerView>(view: View, node: string, atMs: number): View {
+  return {
+    ...view,
+    peerLeases: stepPeers(view.peerLeases, { type: "lease", lease: lease(node, `t${atMs}`) }, atMs).state,
+  };
+}
+
+/** Adds a verdict that was first reported at 1,000 ms, 300 ms after the node's last reply. */
+export function withVerdict<View extends PeerView>(view: View, node: string, parts = {}, link = "eth0"): View {
+  const verdict = {
+    node,
+    kind: "gone",
+    actionable: true,
+    sinceMs: 1_000,
+    reportedMs: 1_000,
+    lastReplyMs: 700,
+    ...parts,
+  };
+  return { ...view, verdicts: new Map(view.verdicts).set(`${node} ${link}`, verdict) };
+}
+
+export function service(spec = {}, metadata = {}, ingress: readonly object[] = [{ ip: VIP }]) {
+  return JSON.parse(
+    JSON.stringify({
+      metadata: { namespace: "a", name: "web", uid: "u", resourceVersion: "1", ...metadata },
+      spec: { type: "LoadBalancer", ports: [{ name: "http", port: 80 }], ...spec },
+      status: { loadBalancer: { ingress } },
+    }),
+  );
+}
+
+/** Each endpoint is "IP NODE", followed by "unready" if it is not ready. */
+export function slice(endpoints: readonly string[], port: Partial<SliceBackends["ports"][number]> = {}): SliceBackends {
+  return {
+    ports: [{ name: "http", protocol: "TCP", port: 8080, ...port }],
+    endpoints: endpoints
+      .map((text) => text.split(" "))
+      .map(([ip = "", node = "", state]) => ({ ip, node, isReady: state === undefined })),
+  };
+}

@@ -1,0 +1,303 @@
+/** The class Steering, with a scripted API server, `nft` and conntrack. */
+import { describe, expect, test } from "@jest/globals";
+import { STEERING_ANNOTATION, type SteeringReport } from "../../../lib/model/steering.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import { silentLogger } from "../../../lib/runtime/log.ts";
+import { renderMetrics } from "../../../lib/runtime/metrics.ts";
+import { fail, ok } from "../../../lib/runtime/result.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
+import { Steering, type SteeringOptions, type SteeringView } from "../../../speaker/nftables/io/steering.ts";
+import type { ConntrackEntry } from "../../../speaker/sockets/conntrack-messages.ts";
+import { FakeApi, FakeTime, settle } from "../../lib/kube/fakes.ts";
+import { LINKS, link } from "./fixtures.ts";
+import { healthyView, lease, service, slice, VIP, withRenewal, withVerdict } from "./steering-fixtures.ts";
+
+const HEALTHY: SteeringView = { ...healthyView(), apiUp: true, table: [{ address: VIP }] };
+const GONE = withVerdict(HEALTHY, "n3");
+const STILL_GONE = withVerdict(HEALTHY, "n3", { reportedMs: 6_000 });
+const OPEN = { protocol: "tcp", address: VIP, port: 80, translatedTo: "10.3.0.1", hasSeenReply: true } as const;
+const UNANSWERED = { ...OPEN, hasSeenReply: false };
+const TO_LIVE_POD = { ...OPEN, translatedTo: "10.1.0.1" };
+const STEERED = [{ node: "n3", renewTime: "t0", addresses: [VIP] }];
+const RULE = "dnat to 10.1.0.1:8080";
+
+function setUp(options: Partial<SteeringOptions> = {}) {
+  const [api, time] = [new FakeApi(), new FakeTime()];
+  const entries: readonly ConntrackEntry[] = [OPEN, UNANSWERED, TO_LIVE_POD];
+  /** `table` is the IPv4 table's script. */
+  const kernel = { table: "", calls: [] as string[], entries, nftError: "", conntrackError: "" };
+  const cluster = {
+    ...{ view: HEALTHY, services: [service()], slices: [slice(["10.1.0.1 n1", "10.3.0.1 n3"])] },
+    ...{ isPermitted: true, isUp: true, listsServices: true },
+  };
+  const seen = {
+    reports: [] as SteeringReport[],
+    events: [] as unknown[],
+    working: [] as boolean[],
+    lists: [] as string[],
+  };
+  const steering = new Steering({
+    ...{ node: "n1", instance: "pod/1", podName: "pod", api, clock: time, scheduler: time, log: silentLogger },
+    ...{ random: () => 0.5, hasNetAdmin: true },
+    runNft: async (script) => {
+      const isDeletion = script.startsWith("delete");
+      kernel.calls.push(isDeletion ? "delete" : "write");
+      if (!isDeletion && kernel.nftError !== "") return fail({ kind: "rejected", message: kernel.nftError });
+      if (script.includes("table ip ")) kernel.table = isDeletion ? "" : script;
+      return ok("");
+    },
+    deleteConntrackEntries: async (_, matches) => {
+      kernel.calls.push("conntrack");
+      if (kernel.conntrackError !== "") throw new BerthError("os", kernel.conntrackError);
+      kernel.entries = kernel.entries.filter((entry) => !matches(entry));
+      return 0;
+    },
+    watches: { backendsOf: () => cluster.slices, relistSlices: () => seen.lists.push("slices") },
+    readLayer2: () => cluster.view,
+    readHost: () => ({ links: LINKS, proxy: "present" }),
+    setWorking: (isWorking) => seen.working.push(isWorking),
+    onReport: (report) => seen.reports.push(JSON.parse(report)),
+    ...options,
+  });
+  const respond = async (): Promise<void> => {
+    await settle();
+    for (let call = api.calls.shift(); call !== undefined; call = api.calls.shift()) {
+      if (!cluster.isUp) await call.refuse(new BerthError("api-unreachable", "no route to host"));
+      else if (call.path.endsWith("reviews")) await call.answer({ status: { allowed: cluster.isPermitted } });
+      else if (call.path.endsWith("events")) {
+        seen.events.push(call.body);
+        await call.answer({});
+      } else if (cluster.listsServices) {
+        seen.lists.push("services");
+        await call.answer({ metadata: { resourceVersion: "9" }, items: cluster.services });
+      }
+    }
+  };
+  /** Lets time pass, and then runs a step of the main loop with the view, and a poll. */
+  const pollAfter = async (ms: number, view = cluster.view): Promise<void> => {
+    await time.advance(ms);
+    cluster.view = view;
+    steering.onLayer2Step();
+    await steering.poll();
+    await respond();
+  };
+  const start = async (): Promise<void> => {
+    steering.start();
+    await respond();
+    steering.onHeartbeatEvent({ type: "acting" } as HeartbeatEvent);
+    await pollAfter(0);
+  };
+  return { steering, kernel, cluster, seen, start, pollAfter };
+}
+
+/** A working speaker, with the records of its start cleared. */
+async function started(options: Partial<SteeringOptions> = {}) {
+  const all = setUp(options);
+  await all.start();
+  all.kernel.calls.length = 0;
+  all.seen.lists.length = 0;
+  return all;
+}
+
+test("while all nodes are alive, nothing runs or is relisted after the check at start-up", async () => {
+  const { steering, kernel, seen, pollAfter } = await started();
+  steering.onWatchEvent({ type: "endpoints" } as Parameters<Steering["onWatchEvent"]>[0]);
+  await pollAfter(60_000, withRenewal(HEALTHY, "n3", 60_000));
+  expect([kernel.table, kernel.calls, seen.lists, seen.working]).toEqual(["", [], [], [true]]);
+  expect(seen.reports).toEqual([{ instance: "pod/1", isWorking: true, problem: "", deadNodes: [] }]);
+});
+
+test("a node's death is steered around and reported, until its speaker is back", async () => {
+  const { kernel, seen, pollAfter } = await started();
+  const series = `berth_speaker_address_steered{address="${VIP}",dead_node="n3"} 1`;
+  await pollAfter(1_000, GONE);
+  expect([kernel.calls, kernel.entries]).toEqual([
+    ["write", "conntrack"],
+    [OPEN, TO_LIVE_POD],
+  ]);
+  expect(seen.reports.at(-1)?.deadNodes).toEqual(STEERED);
+  expect(await renderMetrics()).toContain(series);
+  await pollAfter(5_000, STILL_GONE);
+  expect(kernel.entries).toEqual([TO_LIVE_POD]);
+  await pollAfter(60_000, HEALTHY);
+  expect(kernel.table).toContain(RULE);
+  await pollAfter(1_000, withRenewal(HEALTHY, "n3", 67_000));
+  expect([kernel.table, seen.reports.at(-1)?.deadNodes]).toEqual(["", []]);
+  expect(await renderMetrics()).not.toContain(series);
+  expect(seen.events).toMatchObject([{ reason: "AvoidingDeadNode", note: expect.stringMatching(`n3.*${VIP}`) }]);
+});
+
+test("a verdict starts an update without waiting for the next poll", async () => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { steering, kernel, cluster } = await started({ onReport: (report) => report.includes("n3") && resolve() });
+  cluster.view = GONE;
+  steering.onLayer2Step();
+  await promise;
+  expect(kernel.table).toContain(RULE);
+});
+
+test("each poll renews the rules without reading conntrack, for days without an API server", async () => {
+  const { kernel, cluster, pollAfter } = await started();
+  cluster.isUp = false;
+  await pollAfter(1_000, GONE);
+  kernel.calls.length = 0;
+  for (const ms of [5_000, 3 * 86_400_000]) await pollAfter(ms);
+  expect([kernel.calls, kernel.table]).toEqual([["write", "write"], expect.stringContaining(RULE)]);
+});
+
+test("open connections are reset even if the pod has been marked and its rule has gone", async () => {
+  const { kernel, cluster, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  cluster.slices = [slice(["10.1.0.1 n1", "10.3.0.1 n3 unready"])];
+  await pollAfter(0);
+  await pollAfter(5_000, STILL_GONE);
+  expect([kernel.table, kernel.entries]).toEqual(["", [TO_LIVE_POD]]);
+});
+
+test.each([
+  ["most nodes seem dead", withVerdict(GONE, "n2")],
+  ["the address has moved away", { ...GONE, table: [] }],
+])("the rules go once %s", async (_, view) => {
+  const { kernel, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  await pollAfter(1_000, view);
+  expect([kernel.table, kernel.entries]).toEqual(["", [OPEN, TO_LIVE_POD]]);
+});
+
+test("while there are rules, both caches are relisted every 15 s, and the rules follow", async () => {
+  const { kernel, cluster, seen, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  await pollAfter(14_000);
+  expect(seen.lists).toEqual(["slices", "services"]);
+  cluster.services = [service({ loadBalancerSourceRanges: ["10.0.0.0/24"] }, { resourceVersion: "2" })];
+  cluster.slices = [slice(["10.2.0.1 n2", "10.3.0.1 n3"])];
+  await pollAfter(1_000);
+  await pollAfter(0);
+  expect(seen.lists).toEqual(["slices", "services", "slices", "services"]);
+  expect(kernel.table).toMatch(/saddr != { 10.0.0.0-10.0.0.255 } return.*dnat to 10.2.0.1/s);
+  expect(kernel.table).not.toContain(RULE);
+});
+
+test("the event is sent once the API server is back", async () => {
+  const { cluster, seen, pollAfter } = await started();
+  cluster.isUp = false;
+  await pollAfter(1_000, { ...GONE, apiUp: false });
+  await pollAfter(5_000);
+  cluster.isUp = true;
+  await pollAfter(5_000, GONE);
+  await pollAfter(5_000);
+  expect(seen.events).toMatchObject([{ reason: "AvoidingDeadNode" }]);
+});
+
+describe("when the speaker is replaced", () => {
+  const report = JSON.stringify({ instance: "old/1", isWorking: true, problem: "", deadNodes: STEERED });
+  const previous = lease("n1", "t0", { [STEERING_ANNOTATION]: report });
+
+  test.each(["handed-over", "lost"])("the old process leaves the kernel alone after the event %s", async (type) => {
+    const { steering, kernel, pollAfter } = await started();
+    await pollAfter(1_000, GONE);
+    kernel.calls.length = 0;
+    steering.onHeartbeatEvent({ type } as HeartbeatEvent);
+    await pollAfter(5_000, STILL_GONE);
+    expect([kernel.calls, kernel.table]).toEqual([[], expect.stringContaining(RULE)]);
+  });
+
+  test("the new process inherits the dead node once it holds the Lease, but resets no connection", async () => {
+    const { steering, kernel, seen, start, pollAfter } = setUp();
+    steering.onOwnLease(previous);
+    await pollAfter(0);
+    expect(kernel.calls).toEqual([]);
+    await start();
+    await pollAfter(60_000);
+    expect([kernel.table, kernel.entries]).toEqual([expect.stringContaining(RULE), [OPEN, TO_LIVE_POD]]);
+    expect(seen.reports.at(-1)?.deadNodes).toEqual(STEERED);
+  });
+
+  test("the new process removes the rules for a node that has renewed its Lease since", async () => {
+    const { steering, kernel, cluster, start } = setUp();
+    kernel.table = RULE;
+    cluster.view = withRenewal(HEALTHY, "n3", 1);
+    steering.onOwnLease(previous);
+    await start();
+    expect([kernel.table, kernel.entries]).toEqual(["", [OPEN, UNANSWERED, TO_LIVE_POD]]);
+  });
+});
+
+describe("a missing requirement", () => {
+  const host = (proxy: "present" | "absent", name = "eth1") => ({
+    readHost: () => ({ links: [...LINKS, link(9, name)], proxy }),
+  });
+
+  test.each([
+    ["NET_ADMIN", { hasNetAdmin: false }],
+    ["nothing listens on kube-proxy's health port", host("absent")],
+    ["IPVS", host("present", "kube-ipvs0")],
+    ["Cilium", host("present", "cilium_host")],
+    ["Calico with eBPF", host("present", "bpfin.cali")],
+  ])("is reported once, and nft never runs: %s", async (cause, options) => {
+    const { kernel, seen, start, pollAfter } = setUp(options);
+    await start();
+    await pollAfter(1_000, GONE);
+    expect([kernel.calls, seen.working]).toEqual([[], []]);
+    expect(seen.reports).toMatchObject([{ isWorking: false, problem: expect.stringContaining(cause) }]);
+    expect(seen.events).toMatchObject([{ reason: "NftablesUnavailable" }]);
+  });
+
+  test.each([
+    ["kube-proxy has been seen", "unknown", true],
+    ["the Services have been listed", "present", false],
+  ] as const)("is awaited silently: %s", async (_, proxy, listsServices) => {
+    const { kernel, cluster, seen, start, pollAfter } = setUp({ readHost: () => ({ links: LINKS, proxy }) });
+    cluster.listsServices = listsServices;
+    await start();
+    await pollAfter(1_000, GONE);
+    expect([kernel.table, seen.reports]).toMatchObject(["", [{ isWorking: false, problem: "" }]]);
+  });
+
+  test("the permission to read Services is checked again, and steering follows it", async () => {
+    const { kernel, cluster, seen, start, pollAfter } = setUp();
+    cluster.isPermitted = false;
+    await start();
+    await pollAfter(1_000, GONE);
+    expect([kernel.calls, seen.lists]).toEqual([[], []]);
+    expect(seen.reports).toMatchObject([
+      { isWorking: false, problem: expect.stringContaining("list and watch Services") },
+    ]);
+    for (const isPermitted of [true, false]) {
+      cluster.isPermitted = isPermitted;
+      await pollAfter(15_000);
+      await pollAfter(0);
+      expect(kernel.table.includes(RULE)).toBe(isPermitted);
+    }
+    expect(seen.working).toEqual([true, false]);
+  });
+
+  test.each([
+    ["nftError", "Error: No such file or directory", "nft_numgen"],
+    ["conntrackError", "errno 22", "nf_conntrack_netlink"],
+  ] as const)("in the kernel is checked again: %s", async (kind, error, module) => {
+    const { kernel, seen, start, pollAfter } = setUp();
+    kernel[kind] = error;
+    await start();
+    await pollAfter(1_000, GONE);
+    expect([kernel.table, seen.reports]).toMatchObject([
+      "",
+      [{ isWorking: false, problem: expect.stringContaining(module) }],
+    ]);
+    kernel[kind] = "";
+    await pollAfter(15_000);
+    await pollAfter(0);
+    expect(kernel.table).toContain(RULE);
+  });
+});
+
+test.each(["nftError", "conntrackError"] as const)("with %s, the next poll deletes the entries", async (kind) => {
+  const { kernel, seen, pollAfter } = await started();
+  kernel[kind] = "out of memory";
+  await pollAfter(1_000, GONE);
+  expect(kernel.entries).toContain(UNANSWERED);
+  expect(seen.reports.at(-1)).toMatchObject({ isWorking: false, problem: expect.stringContaining("out of memory") });
+  kernel[kind] = "";
+  await pollAfter(1_000);
+  expect([kernel.entries, seen.reports.at(-1)?.isWorking]).toEqual([[OPEN, TO_LIVE_POD], true]);
+});
