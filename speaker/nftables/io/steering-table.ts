@@ -4,7 +4,7 @@ import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
 import { renderDelete } from "../rules.ts";
-import { isDoomed } from "../steering/plan.ts";
+import { isDoomed, rememberDeletions } from "../steering/plan.ts";
 import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
 import type { RunNft } from "./kernel.ts";
 
@@ -20,7 +20,7 @@ export class SteeringTable {
   readonly #kernel: SteeringKernel;
   /** The script that is in place, or "" if this process has no table. */
   #script = "";
-  /** The deletions that have been carried out and are still planned. */
+  /** See `rememberDeletions`. */
   #deleted: ReadonlySet<string> = new Set();
 
   constructor(family: Family, kernel: SteeringKernel) {
@@ -52,7 +52,7 @@ export class SteeringTable {
     const problem =
       (isDue ? await this.#write(script) : undefined) ??
       (fresh.size > 0 ? await this.#deleteEntries((entry) => isDoomed(entry, fresh)) : undefined);
-    if (problem === undefined) this.#deleted = deletions;
+    if (problem === undefined) this.#deleted = rememberDeletions(this.#deleted, deletions);
     return problem;
   }
 

@@ -40,7 +40,10 @@ export interface DeadNode {
   readonly renewTime: string;
   /** -Infinity if the previous speaker on this node found it dead. */
   readonly sinceMs: number;
-  /** It has not replied for so long that open connections to its pods are reset. */
+  /**
+   * It has not replied for so long that open connections to its pods are reset. This lapses with the verdict, since the
+   * node may be serving again long before it renews its Lease.
+   */
   readonly isConfirmed: boolean;
 }
 
@@ -55,8 +58,9 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
   for (const [node, dead] of before) {
     const peer = view.peerLeases.peers.get(node);
     const hasRenewed = peer !== undefined && (!peer.present || peer.lease.renewTime !== dead.renewTime);
-    const wasShort = now < dead.sinceMs + SHORT_OUTAGE_MS && !gone.some((verdict) => verdict.node === node);
-    if (hasRenewed || wasShort) after.delete(node);
+    const isGone = gone.some((verdict) => verdict.node === node);
+    if (hasRenewed || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) after.delete(node);
+    else if (dead.isConfirmed && !isGone) after.set(node, { ...dead, isConfirmed: false });
   }
   for (const verdict of gone) {
     const { node, reportedMs, lastReplyMs } = verdict;

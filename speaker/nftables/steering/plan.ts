@@ -128,6 +128,14 @@ export function planDeletions(ports: readonly AffectedPort[], deadNodes: DeadNod
   );
 }
 
+/**
+ * The deletions that need no repeating once `planned` has been carried out. A node that does not monitor the dead one
+ * loses and regains its confirmation every few seconds, and must not read all conntrack entries each time.
+ */
+export function rememberDeletions(done: ReadonlySet<string>, planned: ReadonlySet<string>): ReadonlySet<string> {
+  return planned.union(new Set(done.values().filter((key) => planned.has(key.replace(/open$/, "harmless")))));
+}
+
 export function isDoomed(entry: ConntrackEntry, deletions: ReadonlySet<string>): boolean {
   const kind = entry.protocol === "tcp" && entry.hasSeenReply ? "open" : "harmless";
   return deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);

@@ -139,6 +139,18 @@ describe.each(SEEDS)("seed %i", (seed) => {
     expect(avoidedBy(cluster, holder)).toEqual([]);
   });
 
+  test("the minority of a partition confirms no node once the others reply again", () => {
+    const { cluster } = settled({ seed, nodes: 5, addresses: 10 });
+    const minority = ["n1", "n2"];
+    cluster.setApiUp(false);
+    for (const node of minority) injectFault(cluster, "partition", node, 12_000);
+    cluster.run(13_000);
+    expect(cluster.processes.get("n1")?.[0]?.deadNodes.size).toBe(3);
+    // The others renew their Leases one by one, so for a moment fewer than half seem dead.
+    cluster.setApiUp(true);
+    expect(seenDuring(cluster, 10_000, () => minority.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
+  });
+
   test("the election keeps its guarantees under random faults", () => {
     const run = randomRun({ seed, nodes: 3, addresses: 2, faults: 8, avoidsDeadNodes: true });
     expect(run.violations.length === 0 ? "" : describeRun(run)).toBe("");

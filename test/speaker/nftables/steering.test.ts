@@ -178,6 +178,29 @@ test("while there are rules, both caches are relisted every 15 s, and the rules 
   expect(kernel.table).not.toContain(RULE);
 });
 
+test("a confirmation that lapses and returns does not read conntrack again", async () => {
+  const { kernel, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  await pollAfter(5_000, STILL_GONE);
+  kernel.calls.length = 0;
+  await pollAfter(3_000, HEALTHY);
+  await pollAfter(1_000, withVerdict(HEALTHY, "n3", { reportedMs: 10_000 }));
+  expect(kernel.calls).toEqual(["write", "write"]);
+});
+
+test.each([
+  ["resets the connections to a node that is still gone", STILL_GONE, [TO_LIVE_POD]],
+  ["spares the connections to a node that replies again", HEALTHY, [OPEN, TO_LIVE_POD]],
+])("an address that comes back %s", async (_, view, left) => {
+  const { kernel, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  await pollAfter(5_000, STILL_GONE);
+  await pollAfter(500, { ...view, table: [] });
+  kernel.entries = [OPEN, UNANSWERED, TO_LIVE_POD];
+  await pollAfter(500, view);
+  expect(kernel.entries).toEqual(left);
+});
+
 test("the event is sent once the API server is back", async () => {
   const { cluster, seen, pollAfter } = await started();
   cluster.isUp = false;
