@@ -60,7 +60,8 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
     const hasRenewed = peer !== undefined && (!peer.present || peer.lease.renewTime !== dead.renewTime);
     const isGone = gone.some((verdict) => verdict.node === node);
     if (hasRenewed || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) after.delete(node);
-    else if (dead.isConfirmed && !isGone) after.set(node, { ...dead, isConfirmed: false });
+    else if (dead.isConfirmed && !(isGone && isGoneEverywhere(view, node)))
+      after.set(node, { ...dead, isConfirmed: false });
   }
   for (const verdict of gone) {
     const { node, reportedMs, lastReplyMs } = verdict;
@@ -68,7 +69,8 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
     if (peer?.present !== true || !verdict.actionable || mayBeAliveElsewhere(view, verdict, peer.changedMs, now))
       continue;
     const dead = after.get(node) ?? { renewTime: peer.lease.renewTime, sinceMs: reportedMs, isConfirmed: false };
-    const confirms = !dead.isConfirmed && reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
+    const hasLasted = reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
+    const confirms = !dead.isConfirmed && hasLasted && isGoneEverywhere(view, node);
     after.set(node, confirms ? { ...dead, isConfirmed: true } : dead);
   }
   const isSame = after.size === before.size && after.entries().every(([node, dead]) => before.get(node) === dead);
@@ -79,8 +81,12 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
 function mayBeAliveElsewhere(view: PeerView, verdict: Verdict, renewedMs: number, now: number): boolean {
   if (hasMissedRenewal(view.peerLeases, verdict.node, now)) return false;
   if (renewedMs > Math.min(verdict.sinceMs, verdict.lastReplyMs + LAST_REPLY_SLACK_MS)) return true;
-  const paths = view.listening.interfaces.map((name) => `${verdict.node} ${name}`);
-  return paths.some((path) => view.reachedPaths.has(path) && view.verdicts.get(path)?.kind !== "gone");
+  return !isGoneEverywhere(view, verdict.node);
+}
+
+function isGoneEverywhere({ listening, reachedPaths, verdicts }: PeerView, node: string): boolean {
+  const paths = listening.interfaces.map((name) => `${node} ${name}`);
+  return paths.every((path) => !reachedPaths.has(path) || verdicts.get(path)?.kind === "gone");
 }
 
 /**

@@ -128,6 +128,14 @@ describe.each(SEEDS)("seed %i", (seed) => {
     expect(seenDuring(cluster, 30_000, () => cluster.names.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
   });
 
+  test("a node that renews its Lease through another network is never confirmed", () => {
+    const { cluster, holders, idle } = withIdleNode({ seed });
+    injectFault(cluster, "dead-port", idle, FOR_LONG_MS);
+    const confirmed = () => holders.flatMap((node) => confirmedBy(cluster, node));
+    expect(seenDuring(cluster, 15_000, confirmed)).toEqual([]);
+    expect(holders.flatMap((node) => avoidedBy(cluster, node))).toEqual([]);
+  });
+
   test("a short outage ends without the API server", () => {
     const { cluster, holder, others } = settled({ seed });
     const [other = ""] = others;
@@ -149,6 +157,16 @@ describe.each(SEEDS)("seed %i", (seed) => {
     // The others renew their Leases one by one, so for a moment fewer than half seem dead.
     cluster.setApiUp(true);
     expect(seenDuring(cluster, 10_000, () => minority.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
+  });
+
+  test("a node without a speaker is confirmed only once it replies on neither of two networks", () => {
+    const { cluster, holders, idle } = withIdleNode({ seed, addresses: 5, secondSegmentAddresses: 2 });
+    const confirming = () => holders.filter((node) => confirmedBy(cluster, node).includes(idle));
+    cluster.kill(idle);
+    cluster.unplug(idle);
+    expect(seenDuring(cluster, 15_000, confirming)).toEqual([]);
+    for (const network of cluster.networks.values()) cluster.unplug(idle, network);
+    expect(seenDuring(cluster, 10_000, confirming)).toEqual(holders);
   });
 
   test("the election keeps its guarantees under random faults", () => {

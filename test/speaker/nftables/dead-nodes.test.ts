@@ -76,6 +76,17 @@ describe("a dead node", () => {
   });
 });
 
+test("a node that misses its renewals is confirmed only while it is gone on every network", () => {
+  const onOne = withRenewal(withVerdict(TWO_NETWORKS, "n3", { reportedMs: 6_000 }), "n1", 5_000);
+  const onBoth = withVerdict(onOne, "n3", { reportedMs: 6_000 }, "eth1");
+  let dead = DEAD;
+  const confirmations = [onOne, onBoth, onOne].map((view) => {
+    dead = updateDeadNodes(dead, view, 6_000);
+    return dead.get("n3")?.isConfirmed;
+  });
+  expect(confirmations).toEqual([false, true, false]);
+});
+
 describe("nodesToAvoid", () => {
   const avoided = (view: PeerView, ...names: readonly string[]) => [
     ...nodesToAvoid(
