@@ -63,7 +63,7 @@ function planPort(
   const family = familyOf(address);
   const slices = slicesOf(service.key);
   if (!slices.some(({ endpoints }) => endpoints.some(({ node }) => deadNodes.has(node)))) return undefined;
-  const backends = backendsOf(slices, port, family);
+  const backends = backendsOf(withoutReusedIps(slices, deadNodes), port, family);
   const dead = backends.filter(({ node }) => deadNodes.has(node));
   const live = backends.filter(({ node, isReady }) => isReady && !deadNodes.has(node));
   // Whether ranges of only the other family restrict this one is kube-proxy's decision.
@@ -71,6 +71,16 @@ function planPort(
   const sources = ranges && toDisjointRanges(ranges);
   if (dead.length === 0 || live.length === 0 || sources?.length === 0) return undefined;
   return { family, address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port, sources, live, dead };
+}
+
+/** A dead node starts no pods, so an IP that is also listed on another node has been given to a pod there. */
+function withoutReusedIps(slices: readonly SliceBackends[], deadNodes: DeadNodes): readonly SliceBackends[] {
+  const elsewhere = slices.flatMap(({ endpoints }) => endpoints).filter(({ node }) => !deadNodes.has(node));
+  const ips = new Set(elsewhere.map(({ ip }) => ip));
+  return slices.map(({ ports, endpoints }) => ({
+    ports,
+    endpoints: endpoints.filter(({ ip, node }) => !deadNodes.has(node) || !ips.has(ip)),
+  }));
 }
 
 /** A named port can have a different number in each slice, and an endpoint can be in two slices for a moment. */
@@ -82,7 +92,7 @@ function backendsOf(slices: readonly SliceBackends[], port: ServicePort, family:
       const ip = parseIp(endpoint.ip);
       if (target === undefined || !ip.ok || ip.value.family !== family) continue;
       const key = `${formatIp(ip.value)} ${target}`;
-      // A live pod may have been given the IP of one that is terminating.
+      // A pod may have been given the IP of one that is terminating.
       if (byTarget.get(key)?.isReady !== true) byTarget.set(key, { ...endpoint, ip: formatIp(ip.value), port: target });
     }
   }

@@ -110,6 +110,16 @@ describe("findAffectedPorts", () => {
     expect(targets(plan([service()], slices))).toEqual([["10.1.0.1 8080"]]);
   });
 
+  test.each([
+    ["is ready", slice(["10.3.0.1 n2"])],
+    ["is not ready", slice(["10.3.0.1 n2 unready"])],
+    ["listens on another port", slice(["10.3.0.1 n2"], { port: 9090 })],
+  ])("a dead pod's IP does not count as dead if it now belongs to a pod that %s", (_, reused) => {
+    expect(plan([service()], [slice([...PODS, "10.3.0.2 n3"]), reused])).toMatchObject([
+      { dead: [{ ip: "10.3.0.2" }] },
+    ]);
+  });
+
   test("an endpoint without a node is live, and only an endpoint's first address is used", () => {
     const endpoints = [
       { addresses: ["192.168.0.5", "192.168.0.6"] },
