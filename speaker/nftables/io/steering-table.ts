@@ -64,9 +64,10 @@ export class SteeringTable {
 
   async #write(script: string): Promise<string | undefined> {
     const result = await this.#kernel.runNft(script);
-    if (!result.ok) return describeNftError("avoidDeadNodes", result.reason.message);
-    this.#script = script;
-    return undefined;
+    if (result.ok) this.#script = script;
+    // Outdated rules could admit a client that the Service now excludes.
+    else if (this.#script !== "" && this.#script !== script) await this.remove();
+    return result.ok ? undefined : describeNftError("avoidDeadNodes", result.reason.message);
   }
 
   #deleteEntries(matches: (entry: ConntrackEntry) => boolean): Promise<string | undefined> {

@@ -324,3 +324,15 @@ test.each(["nftError", "conntrackError"] as const)("with %s, the next poll delet
   await pollAfter(1_000);
   expect([kernel.entries, seen.reports.at(-1)?.isWorking]).toEqual([[OPEN, TO_LIVE_POD], true]);
 });
+
+test("if nft fails, rules that are still right stay, and outdated ones are removed", async () => {
+  const { kernel, cluster, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  kernel.nftError = "out of memory";
+  cluster.services = [service({ loadBalancerSourceRanges: ["10.0.0.0/24"] }, { resourceVersion: "2" })];
+  await pollAfter(5_000);
+  expect(kernel.table).toContain(RULE);
+  await pollAfter(10_000);
+  await pollAfter(0);
+  expect(kernel.table).toBe("");
+});
