@@ -18,7 +18,7 @@
 import type { Family } from "../../lib/address/ip.ts";
 import { chain, literal, SYNTAX, type Syntax, setOf } from "./syntax.ts";
 
-const TABLE_NAME = "berth";
+export const TABLE_NAME = "berth";
 /** Every rule applies only to the addresses in the set `live`, which expire unless a speaker rewrites the table. */
 export const LIVE_SECONDS = 600;
 /** A packet is not passed on once its TTL has fallen to this value. */

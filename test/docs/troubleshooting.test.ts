@@ -19,7 +19,7 @@ const paths = globSync("{controller,speaker}/**/*.ts", {
  */
 const OTHERS: ReadonlySet<string> = new Set(
   `Service VirtualIP Pod Node Lease Event DeleteOptions LoadBalancer Local RequireDualStack AcrossNamespaces Strict True False Unknown
-  Ready Mode Retained Quarantined Conflict Unreachable Normal Warning AssignAddress ReadPool MarkPod ContainersReady InternalIP Port Announce Listen Main Cilium Calico`.split(
+  Ready Mode Retained Quarantined Conflict Unreachable Normal Warning AssignAddress ReadPool MarkPod ContainersReady InternalIP Port Announce Listen Main Cilium Calico Proxy`.split(
     /\s+/,
   ),
 );

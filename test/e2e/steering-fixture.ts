@@ -16,8 +16,6 @@ export class SteeringFixture {
 
   constructor(fixture: TenantFixture) {
     this.#fixture = fixture;
-    // Applying the manifest removes the capability.
-    fixture.onCleanUp(() => setAvoidDeadNodes(fixture.berth, false).then(() => fixture.berth.install()));
     fixture.onCleanUp(() => this.stopClients());
   }
 

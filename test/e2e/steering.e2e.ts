@@ -12,6 +12,8 @@ import { SteeringFixture } from "./steering-fixture.ts";
 
 const fixture = useTenant("steering");
 const { lab, berth, tenant } = fixture;
+// Applying the manifest removes the capability.
+fixture.onCleanUp(() => setAvoidDeadNodes(berth, false).then(() => berth.install()));
 const steering = new SteeringFixture(fixture);
 
 beforeAll(async () => {

@@ -5,11 +5,11 @@
  * It translates in the same hooks as kube-proxy, so NetworkPolicies and host firewalls see the same packets.
  */
 import type { Family } from "../../../lib/address/ip.ts";
-import { renderCheck } from "../rules.ts";
+import { renderCheck, TABLE_NAME } from "../rules.ts";
 import { chain, literal, SYNTAX, setOf } from "../syntax.ts";
 import type { AffectedPort } from "./plan.ts";
 
-export const STEERING_TABLE = "berth_steering";
+export const STEERING_TABLE = `${TABLE_NAME}_steering`;
 /** The rules apply only to the addresses in the set `live`, so they end by themselves unless a speaker renews them. */
 export const STEERING_SECONDS = 30;
 /** kube-proxy's default mark for masquerading. In iptables mode it also passes a FORWARD chain whose policy is DROP. */
