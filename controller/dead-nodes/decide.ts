@@ -1,5 +1,6 @@
 /** Decides which pods of a dead node are marked not ready. */
 import { hasOptedOutOfMarking } from "../../lib/model/dead-nodes.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import type { PodRef, PodSlice } from "./objects.ts";
@@ -16,7 +17,6 @@ interface MarkInput extends ServiceView {
   readonly node: string;
   /** All nodes that seem dead. */
   readonly suspects: ReadonlySet<string>;
-  readonly nodeCount: number;
 }
 
 interface MarkDecision {
@@ -25,16 +25,19 @@ interface MarkDecision {
   readonly objection: string | undefined;
 }
 
+/** Whether more than half of the nodes seem dead. The fault is then more likely the network's or the API server's. */
+export function isMajoritySuspected(nodes: readonly NodeAddressList[], suspects: ReadonlySet<string>): boolean {
+  return suspects.size * 2 > nodes.length;
+}
+
 /**
  * Returns a decision for each ready pod behind Berth's Services on the node, or none if the node does not seem dead.
  * Readiness belongs to the pod, so every Service that selects the pod has a say, whether or not it is Berth's.
  */
 export function decideMarks(input: MarkInput): readonly MarkDecision[] {
-  const { node, suspects, nodeCount, slices } = input;
+  const { node, suspects, slices } = input;
   const pods = suspects.has(node) ? podsBehindBerth(input, node, true) : [];
   if (pods.length === 0) return [];
-  if (suspects.size * 2 > nodeCount)
-    return pods.map((pod) => ({ pod, objection: "more than half of the nodes seem dead" }));
   // kube-proxy uses only the endpoints of an address's own IP family.
   const familyOf = ({ service, addressType }: PodSlice) => `${service} ${addressType}`;
   const surviving = new Set(

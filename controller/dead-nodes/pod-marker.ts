@@ -18,7 +18,7 @@ import { hasUnseenRenewal, type LeaseReadDeps } from "../leases/read-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { podMarksUndone, podsMarked } from "../metrics.ts";
-import { decideMarks, podsBehindBerth, type ServiceView } from "./decide.ts";
+import { decideMarks, isMajoritySuspected, podsBehindBerth, type ServiceView } from "./decide.ts";
 import { KubeletPorts, type KubeletPortsDeps } from "./kubelet-ports.ts";
 import { NodeLiveness } from "./liveness.ts";
 import { type NodeStatus, type PodRef, type PodSlice, parseNodeStatus } from "./objects.ts";
@@ -58,6 +58,8 @@ export class PodMarker {
   readonly #loop: Loop;
   /** By node. Bounded by the number of Nodes. */
   readonly #outages = new Map<string, Outage>();
+  /** As of the last scan. */
+  #wasMajoritySuspected = false;
 
   /** Starts at once, so the caches must have synced. */
   constructor(deps: PodMarkerDeps) {
@@ -90,10 +92,19 @@ export class PodMarker {
   }
 
   #scan(): Outcome {
-    const { nodes, clock } = this.#deps;
+    const { nodes, clock, log } = this.#deps;
     this.#liveness.expireReports(clock.monotonicMs());
     for (const { name } of nodes.list()) this.#kubeletPorts.track(name);
-    for (const name of this.#suspects().union(this.#outages)) this.#loop.add(name);
+    const suspects = this.#suspects();
+    const isMajority = isMajoritySuspected(nodes.list(), suspects);
+    if (isMajority && !this.#wasMajoritySuspected)
+      log.info({ suspects: suspects.size }, "Leaving all pods ready, because more than half of the nodes seem dead");
+    this.#wasMajoritySuspected = isMajority;
+    for (const name of suspects.union(this.#outages)) {
+      // In an API server outage every node is a suspect, and reconciling each of them would take quadratic time.
+      if (isMajority && suspects.has(name)) this.#outageOf(name).suspectedMs = clock.monotonicMs();
+      else this.#loop.add(name);
+    }
     return { type: "requeue", afterMs: SCAN_INTERVAL_MS };
   }
 
@@ -132,8 +143,9 @@ export class PodMarker {
 
   #podsToMark(node: string, { done, logged }: Outage): readonly PodRef[] {
     const { nodes, log } = this.#deps;
-    const input = { ...this.#serviceView(), node, suspects: this.#suspects(), nodeCount: nodes.list().length };
-    const decisions = decideMarks(input).filter(({ pod }) => !done.has(pod.uid));
+    const suspects = this.#suspects();
+    if (isMajoritySuspected(nodes.list(), suspects)) return [];
+    const decisions = decideMarks({ ...this.#serviceView(), node, suspects }).filter(({ pod }) => !done.has(pod.uid));
     for (const { pod, objection } of decisions) {
       if (objection === undefined || logged.has(pod.uid)) continue;
       logged.add(pod.uid);

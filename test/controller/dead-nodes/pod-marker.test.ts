@@ -1,5 +1,6 @@
 import { describe, expect, test } from "@jest/globals";
 import { KubeError } from "../../../lib/kube/errors.ts";
+import { formatPodMark } from "../../../lib/model/messages.ts";
 import { MarkerCluster } from "./marker-cluster.ts";
 
 /** Its timers are simulated, so a cluster does nothing once its test has ended. */
@@ -296,5 +297,32 @@ describe("a node that no speaker reports", () => {
     for (const node of ["n2", "n3"]) cluster.kill(node);
     await cluster.run(60);
     expect(cluster.warnings).toEqual([]);
+  });
+});
+
+describe("while more than half of the nodes seem dead", () => {
+  test("the controller does not read the EndpointSlices", async () => {
+    await start({ nodes: 10 });
+    for (const node of [...cluster.speakers]) cluster.kill(node);
+    await cluster.run(15);
+    const { slices } = cluster;
+    let reads = 0;
+    cluster.slices = () => {
+      reads++;
+      return slices();
+    };
+    await cluster.run(10);
+    expect(reads).toBe(0);
+  });
+
+  test("a node that returns has the marks undone that the other replica made", async () => {
+    await start();
+    for (const node of ["n2", "n3"]) cluster.kill(node);
+    const message = formatPodMark({ name: "n2", bootId: "boot-1" });
+    cluster.setCondition("web-n2", { type: "Ready", status: "False", reason: "BerthNodeUnreachable", message });
+    await cluster.run(30);
+    cluster.revive("n2");
+    await cluster.run(4);
+    expect(cluster.notReady()).toEqual([]);
   });
 });
