@@ -25,9 +25,22 @@ interface MarkDecision {
   readonly objection: string | undefined;
 }
 
-/** Whether more than half of the nodes seem dead. The fault is then more likely the network's or the API server's. */
-export function isMajoritySuspected(nodes: readonly NodeAddressList[], suspects: ReadonlySet<string>): boolean {
-  return suspects.size * 2 > nodes.length;
+/** By default, Kubernetes evicts a NotReady node's pods after this long. */
+const OUT_OF_USE_AFTER_MS = 300_000;
+
+/**
+ * Whether more than half of the nodes seem dead. The fault is then more likely the network's or the API server's. Nodes
+ * that have long been NotReady, such as those that are switched off, say nothing about that and are not counted.
+ */
+export function isMajoritySuspected(
+  nodes: readonly NodeAddressList[],
+  suspects: ReadonlySet<string>,
+  wallMs: number,
+): boolean {
+  const isOutOfUse = ({ notReadySince }: NodeAddressList) =>
+    notReadySince !== undefined && wallMs - Date.parse(notReadySince) >= OUT_OF_USE_AFTER_MS;
+  const counted = nodes.filter((node) => !isOutOfUse(node));
+  return counted.filter(({ name }) => suspects.has(name)).length * 2 > counted.length;
 }
 
 /**

@@ -96,7 +96,7 @@ export class PodMarker {
     this.#liveness.expireReports(clock.monotonicMs());
     for (const { name } of nodes.list()) this.#kubeletPorts.track(name);
     const suspects = this.#suspects();
-    const isMajority = isMajoritySuspected(nodes.list(), suspects);
+    const isMajority = isMajoritySuspected(nodes.list(), suspects, clock.wallMs());
     if (isMajority && !this.#wasMajoritySuspected)
       log.info({ suspects: suspects.size }, "Leaving all pods ready, because more than half of the nodes seem dead");
     this.#wasMajoritySuspected = isMajority;
@@ -142,9 +142,9 @@ export class PodMarker {
   }
 
   #podsToMark(node: string, { done, logged }: Outage): readonly PodRef[] {
-    const { nodes, log } = this.#deps;
+    const { nodes, clock, log } = this.#deps;
     const suspects = this.#suspects();
-    if (isMajoritySuspected(nodes.list(), suspects)) return [];
+    if (isMajoritySuspected(nodes.list(), suspects, clock.wallMs())) return [];
     const decisions = decideMarks({ ...this.#serviceView(), node, suspects }).filter(({ pod }) => !done.has(pod.uid));
     for (const { pod, objection } of decisions) {
       if (objection === undefined || logged.has(pod.uid)) continue;

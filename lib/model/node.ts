@@ -1,4 +1,4 @@
-import { parseConditions } from "./conditions.ts";
+import { findCondition, parseConditions } from "./conditions.ts";
 import { asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 
@@ -84,13 +84,17 @@ export interface NodeAddressList {
   readonly creationTimestamp: string;
   /** The value of the annotation berth.dev/log-level. */
   readonly logLevel: string | undefined;
+  /** When the condition Ready became False or Unknown, in RFC 3339 format. Undefined if it is True or missing. */
+  readonly notReadySince: string | undefined;
 }
 
 export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
   const meta = fields(fields(raw)["metadata"]);
   const name = asText(meta["name"]);
   if (name === undefined) return undefined;
-  const addresses = items(fields(fields(raw)["status"])["addresses"]);
+  const status = fields(fields(raw)["status"]);
+  const addresses = items(status["addresses"]);
+  const ready = findCondition(parseConditions(status["conditions"]), "Ready");
   return {
     name,
     addresses: addresses.flatMap((item) => asText(fields(item)["address"]) ?? []),
@@ -98,5 +102,6 @@ export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
     labels: textMap(meta["labels"]),
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     logLevel: asText(fields(meta["annotations"])[LOG_LEVEL_ANNOTATION]),
+    notReadySince: ready?.status === "True" ? undefined : ready?.lastTransitionTime,
   };
 }

@@ -64,7 +64,9 @@ export class MarkerCluster {
 
   setNode(name: string, { bootID = "boot-1", ready = "True" } = {}): void {
     const addresses = [{ type: "InternalIP", address: `192.0.2.${name.slice(1)}` }];
-    const status = { addresses, nodeInfo: { bootID }, conditions: [{ type: "Ready", status: ready }] };
+    const lastTransitionTime = new Date(this.#time.wallMs()).toISOString();
+    const conditions = [{ type: "Ready", status: ready, lastTransitionTime }];
+    const status = { addresses, nodeInfo: { bootID }, conditions };
     this.#patch(`${NODES}/${name}/status`, { status });
   }
 

@@ -326,3 +326,32 @@ describe("while more than half of the nodes seem dead", () => {
     expect(cluster.notReady()).toEqual([]);
   });
 });
+
+test.each([
+  { nodes: 4, off: ["n4"], ready: "True", seconds: 310, marked: ["web-n2"] },
+  { nodes: 5, off: ["n4", "n5"], ready: "True", seconds: 310, marked: [] },
+  { nodes: 5, off: ["n4", "n5"], ready: "Unknown", seconds: 290, marked: [] },
+  { nodes: 5, off: ["n4", "n5"], ready: "Unknown", seconds: 310, marked: ["web-n2"] },
+  { nodes: 3, off: ["n3"], ready: "Unknown", seconds: 310, marked: ["web-n2"] },
+])(
+  "if $off of $nodes nodes are off with Ready=$ready for $seconds s, another node's death marks $marked",
+  async ({ nodes, off, ready, seconds, marked }) => {
+    await start({ nodes });
+    for (const node of off) {
+      cluster.kill(node);
+      cluster.setNode(node, { ready });
+    }
+    await cluster.run(seconds);
+    cluster.kill("n2");
+    await cluster.report("n1", "n2");
+    expect(cluster.notReady()).toEqual(marked);
+  },
+);
+
+test("nodes that have long been NotReady do not count as live either", async () => {
+  await start({ nodes: 5 });
+  for (const node of ["n4", "n5"]) cluster.setNode(node, { ready: "False" });
+  await cluster.run(310);
+  await cluster.report("n1", "n2", "n3");
+  expect(cluster.notReady()).toEqual([]);
+});
