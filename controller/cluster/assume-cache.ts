@@ -5,7 +5,7 @@
 import { compareResourceVersions } from "../../lib/kube/resource-version.ts";
 
 interface Versioned {
-  readonly meta: { readonly resourceVersion: string };
+  readonly meta: { readonly uid: string; readonly resourceVersion: string };
 }
 
 /** The state of an object as the API server returned it to this process, before the watch has delivered that state. */
@@ -22,7 +22,7 @@ interface Assumption<T> {
 
 /**
  * An assumption normally ends when the cached object changes. No change follows if the object was created and deleted
- * while the watch was disconnected, or if its deletion arrived before our response. So assumptions also expire.
+ * while the watch was disconnected. So assumptions also expire.
  */
 export const ASSUMPTION_TTL_MS = 30_000;
 
@@ -33,7 +33,9 @@ export interface AssumeCache<T extends Versioned> {
    * no reconcile. Without this check, a new Service would be reconciled three times instead of once.
    */
   isConfirmed(key: string): boolean;
-  /** Assumes that the result of our own write or read is the current state. */
+  /** Call it for each cached object at the start, and whenever the watch changes one, so that deletions are noticed. */
+  track(key: string, now: number): void;
+  /** Assumes that the result of our own write or read is the current state, unless the object was deleted since. */
   assume(key: string, object: T | undefined, now: number): void;
   /** Drops expired assumptions and returns their keys, since those objects may now look different. */
   expire(now: number): readonly string[];
@@ -45,9 +47,12 @@ function isOlder(left: Versioned | undefined, right: Versioned | undefined): boo
   return compareResourceVersions(left.meta.resourceVersion, right.meta.resourceVersion) === "lower";
 }
 
-/** Bounded: there is one assumption per written object, and it lasts at most 30 s. */
+/** Bounded: there is one UID per cached object. An assumption, or the record of a deletion, lasts at most 30 s. */
 export function createAssumeCache<T extends Versioned>(cached: (key: string) => T | undefined): AssumeCache<T> {
   const assumed = new Map<string, Assumption<T>>();
+  const uids = new Map<string, string>();
+  /** By UID, when the watch delivered the object's deletion. */
+  const deletedMs = new Map<string, number>();
   return {
     get(key) {
       const assumption = assumed.get(key);
@@ -66,7 +71,19 @@ export function createAssumeCache<T extends Versioned>(cached: (key: string) => 
       const written = assumed.get(key)?.object;
       return written !== undefined && written.meta.resourceVersion === cached(key)?.meta.resourceVersion;
     },
+    track(key, now) {
+      const [before, uid] = [uids.get(key), cached(key)?.meta.uid];
+      if (before !== undefined && before !== uid) deletedMs.set(before, now);
+      if (uid === undefined) {
+        uids.delete(key);
+        return;
+      }
+      uids.set(key, uid);
+      // Restoring etcd can bring an object back.
+      deletedMs.delete(uid);
+    },
     assume(key, object, now) {
+      if (object !== undefined && deletedMs.has(object.meta.uid)) return;
       const current = cached(key);
       const isSame = object !== undefined && object.meta.resourceVersion === current?.meta.resourceVersion;
       // The watch delivered this version, and possibly later ones, before the response to our request arrived.
@@ -78,8 +95,11 @@ export function createAssumeCache<T extends Versioned>(cached: (key: string) => 
         .filter(([, assumption]) => now - assumption.sinceMs >= ASSUMPTION_TTL_MS)
         .map(([key]) => key);
       for (const key of expired) assumed.delete(key);
+      for (const [uid, sinceMs] of deletedMs) if (now - sinceMs >= ASSUMPTION_TTL_MS) deletedMs.delete(uid);
       return expired;
     },
-    clear: () => assumed.clear(),
+    clear() {
+      for (const map of [assumed, uids, deletedMs]) map.clear();
+    },
   };
 }

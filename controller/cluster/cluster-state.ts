@@ -77,7 +77,7 @@ export class ClusterState {
 
   /** Loads the state from the caches, which must have synced, and enqueues every object. */
   load(): void {
-    const { services, vips, nodes, leases, namespaces, enqueue } = this.#deps;
+    const { services, vips, nodes, leases, namespaces, clock, enqueue } = this.#deps;
     this.pools = loadPools(this.#deps, this.pools);
     this.#reservedSource.begin();
     this.allocations = loadAllocations(this.#deps, this.#reservedSource);
@@ -87,6 +87,7 @@ export class ClusterState {
     for (const { name, labels } of namespaces.list())
       this.#fingerprints.set(`namespace/${name}`, JSON.stringify(labels));
     this.#rebuildAllocator();
+    for (const { meta } of services.list()) this.services.track(serviceKey(meta), clock.monotonicMs());
     for (const service of [...services.list()].sort(byStartupOrder))
       enqueue({ type: "service", name: serviceKey(service.meta) });
     for (const vip of vips.list()) this.onVip(vip.meta.name);
@@ -105,6 +106,7 @@ export class ClusterState {
   }
 
   onService(key: string): void {
+    this.services.track(key, this.#deps.clock.monotonicMs());
     // An event that only echoes our own write needs no reconcile: the reconcile that wrote has seen the result.
     const isEcho = this.services.isConfirmed(key);
     this.#refreshService(key);
@@ -113,6 +115,7 @@ export class ClusterState {
   }
 
   onVip(name: string): void {
+    this.vips.track(name, this.#deps.clock.monotonicMs());
     const before = this.allocations.vips.get(name);
     const isEcho = this.vips.isConfirmed(name);
     this.#refreshVip(name);

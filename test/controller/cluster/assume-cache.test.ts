@@ -3,9 +3,9 @@ import { ASSUMPTION_TTL_MS, createAssumeCache } from "../../../controller/cluste
 
 describe("assume cache", () => {
   interface Thing {
-    readonly meta: { readonly resourceVersion: string };
+    readonly meta: { readonly uid: string; readonly resourceVersion: string };
   }
-  const thing = (resourceVersion: string): Thing => ({ meta: { resourceVersion } });
+  const thing = (resourceVersion: string): Thing => ({ meta: { uid: "uid", resourceVersion } });
 
   test("returns an assumed write until the cache has it or a newer version", () => {
     const cache = new Map([["a", thing("1")]]);

@@ -197,3 +197,45 @@ test("a worker that starts inside enqueue computes a pool's first status from th
     expect(totals.splice(0)[0]).toBe(generation);
   }
 });
+
+describe("a response that arrives after the watch has delivered the object's deletion", () => {
+  function deleteWeb() {
+    const { services, cluster } = build();
+    services.set("default/web", web);
+    cluster.load();
+    services.delete("default/web");
+    cluster.onService("default/web");
+    const respond = (service: Service) => {
+      cluster.observe({ type: "service", key: "default/web", service }, 0);
+      return cluster.services.get("default/web");
+    };
+    return { cluster, respond };
+  }
+
+  test("does not bring the Service back", () => {
+    expect(deleteWeb().respond(at(web, "20"))).toBeUndefined();
+  });
+
+  test("does not bring the VirtualIP back", () => {
+    const { vips, cluster } = build();
+    cluster.load();
+    const vip = vipOf("10.0.0.1", web);
+    vips.set("10.0.0.1", vip);
+    cluster.onVip("10.0.0.1");
+    vips.delete("10.0.0.1");
+    cluster.onVip("10.0.0.1");
+    cluster.observe({ type: "vip", name: "10.0.0.1", vip }, 0);
+    expect(cluster.allocations.vips.has("10.0.0.1")).toBe(false);
+  });
+
+  test("counts if it has a new Service of the same name", () => {
+    const recreated = { ...web, meta: { ...web.meta, uid: "recreated", resourceVersion: "20" } };
+    expect(deleteWeb().respond(recreated)).toBe(recreated);
+  });
+
+  test("counts after etcd was restored", () => {
+    const { cluster, respond } = deleteWeb();
+    cluster.sweep(Number.POSITIVE_INFINITY);
+    expect(respond(web)).toBe(web);
+  });
+});
