@@ -49,7 +49,7 @@ export function isMajoritySuspected(
  */
 export function decideMarks(input: MarkInput): readonly MarkDecision[] {
   const { node, suspects, slices } = input;
-  const pods = suspects.has(node) ? podsBehindBerth(input, node, true) : [];
+  const pods = suspects.has(node) ? podsBehindBerth(input, node) : [];
   if (pods.length === 0) return [];
   // kube-proxy uses only the endpoints of an address's own IP family.
   const familyOf = ({ service, addressType }: PodSlice) => `${service} ${addressType}`;
@@ -69,15 +69,24 @@ export function decideMarks(input: MarkInput): readonly MarkDecision[] {
   return pods.map((pod) => ({ pod, objection: objections.get(pod.uid) }));
 }
 
-/** The node's pods that are ready, or not ready, endpoints of Berth's Services. */
-export function podsBehindBerth(view: ServiceView, node: string, isReady: boolean): readonly PodRef[] {
+/** The node's pods that are ready endpoints of Berth's Services. */
+function podsBehindBerth(view: ServiceView, node: string): readonly PodRef[] {
   const pods = new Map<string, PodRef>();
   for (const slice of view.slices) {
     for (const { pod, node: podNode, ready } of slice.endpoints) {
-      if (pod === undefined || podNode !== node || ready !== isReady) continue;
+      if (pod === undefined || podNode !== node || !ready) continue;
       const service = view.serviceOf(slice.service);
       if (service !== undefined && isManagedByBerth(service, view.classLess)) pods.set(pod.uid, pod);
     }
   }
+  return [...pods.values()];
+}
+
+/** The node's pods that may have a mark. Every Service counts, since the rules may have changed after the marking. */
+export function notReadyPods(slices: readonly PodSlice[], node: string): readonly PodRef[] {
+  const pods = new Map<string, PodRef>();
+  for (const { endpoints } of slices)
+    for (const { pod, node: podNode, serving } of endpoints)
+      if (pod !== undefined && podNode === node && !serving) pods.set(pod.uid, pod);
   return [...pods.values()];
 }

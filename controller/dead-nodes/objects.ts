@@ -15,8 +15,16 @@ export interface PodSlice {
   /** `namespace/name`. */
   readonly service: string;
   readonly addressType: string;
-  /** `pod` is undefined, and `node` may be "", for an endpoint that is not a pod. */
-  readonly endpoints: readonly { readonly node: string; readonly ready: boolean; readonly pod: PodRef | undefined }[];
+  readonly endpoints: readonly PodEndpoint[];
+}
+
+/** `pod` is undefined, and `node` may be "", for an endpoint that is not a pod. */
+interface PodEndpoint {
+  readonly node: string;
+  readonly ready: boolean;
+  /** The pod's Ready condition. Unlike `ready`, it does not depend on the Service's publishNotReadyAddresses. */
+  readonly serving: boolean;
+  readonly pod: PodRef | undefined;
 }
 
 export function parsePodSlice(raw: Json): PodSlice | undefined {
@@ -27,9 +35,11 @@ export function parsePodSlice(raw: Json): PodSlice | undefined {
   const endpoints = items(fields(raw)["endpoints"]).map((item) => {
     const { nodeName, conditions, targetRef } = fields(item);
     const { kind, name, uid } = fields(targetRef);
+    const ready = asBoolean(fields(conditions)["ready"]) ?? true;
     return {
       node: asText(nodeName) ?? "",
-      ready: asBoolean(fields(conditions)["ready"]) ?? true,
+      ready,
+      serving: asBoolean(fields(conditions)["serving"]) ?? ready,
       pod: kind === "Pod" ? { namespace, name: asText(name) ?? "", uid: asText(uid) ?? "" } : undefined,
     };
   });

@@ -18,7 +18,7 @@ import { hasUnseenRenewal, type LeaseReadDeps } from "../leases/read-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { podMarksUndone, podsMarked } from "../metrics.ts";
-import { decideMarks, isMajoritySuspected, podsBehindBerth, type ServiceView } from "./decide.ts";
+import { decideMarks, isMajoritySuspected, notReadyPods, type ServiceView } from "./decide.ts";
 import { KubeletPorts, type KubeletPortsDeps } from "./kubelet-ports.ts";
 import { NodeLiveness } from "./liveness.ts";
 import { type NodeStatus, type PodRef, type PodSlice, parseNodeStatus } from "./objects.ts";
@@ -132,8 +132,7 @@ export class PodMarker {
       ? "it does not reply to the speakers' probes"
       : "its Leases have expired and its kubelet's port does not reply";
     // The other replica may have marked them meanwhile.
-    for (const { uid } of podsBehindBerth(this.#serviceView(), name, false))
-      if (candidates.has(uid)) outage.done.add(uid);
+    for (const { uid } of notReadyPods(this.#deps.slices.list(), name)) if (candidates.has(uid)) outage.done.add(uid);
     await inBatches(this.#podsToMark(name, outage), (batch) => {
       // Decide again, because the node may have renewed a Lease meanwhile.
       const uids = new Set(this.#podsToMark(name, outage).map(({ uid }) => uid));
@@ -172,7 +171,7 @@ export class PodMarker {
 
   async #undoMarks(name: string, outage: Outage): Promise<void> {
     outage.done.clear();
-    const notReady = podsBehindBerth(this.#serviceView(), name, false).filter(({ uid }) => !outage.pods.has(uid));
+    const notReady = notReadyPods(this.#deps.slices.list(), name).filter(({ uid }) => !outage.pods.has(uid));
     const pods = [...outage.pods.values(), ...notReady];
     const node = pods.length === 0 ? undefined : await this.#readNode(name);
     if (node?.ready === false) {

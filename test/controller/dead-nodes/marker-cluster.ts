@@ -186,7 +186,10 @@ export class MarkerCluster {
       endpoints: pods.map((name) => {
         const { metadata, spec } = must(this.api.get("pods", objectKey("default", name)));
         const targetRef = { kind: "Pod", name, uid: fields(metadata)["uid"] };
-        return { nodeName: fields(spec)["nodeName"], conditions: { ready: this.#isReady(name) }, targetRef };
+        const serving = this.#isReady(name);
+        const { publishNotReadyAddresses } = fields(this.api.get("services", `default/${service}`)?.["spec"]);
+        const conditions = { ready: serving || publishNotReadyAddresses === true, serving };
+        return { nodeName: fields(spec)["nodeName"], conditions, targetRef };
       }),
     }));
 

@@ -236,6 +236,17 @@ describe("when a dead node returns", () => {
     expect(cluster.notReady()).toEqual([]);
   });
 
+  test.each([
+    ["is no longer Berth's", { type: "ClusterIP" }],
+    ["publishes addresses that are not ready", { publishNotReadyAddresses: true }],
+  ])("a new controller process undoes the marks if the Service %s", async (_, spec) => {
+    await killAndReturn(() => {
+      cluster.api.patch("/api/v1/namespaces/default/services/web", "merge", { spec });
+      return cluster.start();
+    });
+    expect(cluster.notReady()).toEqual([]);
+  });
+
   test("the marks are undone only once the Node is Ready", async () => {
     await killAndReturn(() => cluster.setNode("n2", { ready: "Unknown" }));
     expect(cluster.notReady()).toEqual(["web-n2"]);
