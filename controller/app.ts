@@ -5,7 +5,6 @@
 
 import type { KubeApi } from "../lib/kube/api.ts";
 import { createLoop, type Loop } from "../lib/kube/reconcile-loop.ts";
-import { MARK_PODS_ANNOTATION } from "../lib/model/dead-nodes.ts";
 import { LEADER_LEASE } from "../lib/model/leader-lease.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 import { assertNever } from "../lib/runtime/errors.ts";
@@ -129,7 +128,7 @@ export class App {
   /** Tells the speakers which free addresses to probe, and whether to probe peers that hold no address. */
   #leaseAnnotations(): Readonly<Record<string, string>> | undefined {
     const annotations = this.#controller.leaseAnnotations(this.#options.probeFreeAddresses);
-    return annotations && { ...annotations, [MARK_PODS_ANNOTATION]: this.#markPods.status };
+    return annotations && { ...annotations, ...this.#markPods.leaseAnnotations };
   }
 
   #onWatchEvent(event: WatchEvent): void {

@@ -18,6 +18,7 @@ import { mergeProblems } from "../../controller/view/problems.ts";
 import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
+import { invalidMarkScopeMessage, parseMarkScope } from "../../lib/model/dead-nodes.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
@@ -202,7 +203,13 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 function checkMarkPods(snapshot: Snapshot): readonly Finding[] {
   if (snapshot.controller?.markPods === "forbidden")
     return [{ isGood: false, message: markPodsForbiddenMessage(snapshot) }];
-  return snapshot.controller?.markPods === "true" ? [{ isGood: true, message: "markPodsNotReady is on" }] : [];
+  if (snapshot.controller?.markPods !== "true") return [];
+  const { markScopeText = "" } = snapshot.controller;
+  const scope = parseMarkScope(markScopeText);
+  if (scope === undefined)
+    return [{ isGood: false, message: invalidMarkScopeMessage(snapshot.namespace, markScopeText) }];
+  const covered = scope === "all" ? "all Services" : "Berth's Services only, not for an ingress's backends";
+  return [{ isGood: true, message: `markPodsNotReady is on for the pods of ${covered}` }];
 }
 
 /** Checks one address for each pool, IP family and announcing interface, since the others take the same route. */

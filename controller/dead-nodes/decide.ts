@@ -1,7 +1,7 @@
 /** Decides which pods of a dead node are marked not ready. */
-import { hasOptedOutOfMarking } from "../../lib/model/dead-nodes.ts";
+import { hasOptedOutOfMarking, type MarkScope } from "../../lib/model/dead-nodes.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
-import type { Service } from "../../lib/model/service.ts";
+import { isHeadless, type Service } from "../../lib/model/service.ts";
 import { isManagedByBerth } from "../ipam/rules/requests.ts";
 import type { PodRef, PodSlice } from "./objects.ts";
 
@@ -11,6 +11,7 @@ export interface ServiceView {
   serviceOf(key: string): Service | undefined;
   /** Whether Berth manages Services that have no loadBalancerClass. */
   readonly classLess: boolean;
+  readonly scope: MarkScope;
 }
 
 interface MarkInput extends ServiceView {
@@ -44,12 +45,12 @@ export function isMajoritySuspected(
 }
 
 /**
- * Returns a decision for each ready pod behind Berth's Services on the node, or none if the node does not seem dead.
+ * Returns a decision for each of the node's ready pods in the scope, or none if the node does not seem dead.
  * Readiness belongs to the pod, so every Service that selects the pod has a say, whether or not it is Berth's.
  */
 export function decideMarks(input: MarkInput): readonly MarkDecision[] {
   const { node, suspects, slices } = input;
-  const pods = suspects.has(node) ? podsBehindBerth(input, node) : [];
+  const pods = suspects.has(node) ? podsInScope(input, node) : [];
   if (pods.length === 0) return [];
   // kube-proxy uses only the endpoints of an address's own IP family.
   const familyOf = ({ service, addressType }: PodSlice) => `${service} ${addressType}`;
@@ -69,17 +70,27 @@ export function decideMarks(input: MarkInput): readonly MarkDecision[] {
   return pods.map((pod) => ({ pod, objection: objections.get(pod.uid) }));
 }
 
-/** The node's pods that are ready endpoints of Berth's Services. */
-function podsBehindBerth(view: ServiceView, node: string): readonly PodRef[] {
-  const pods = new Map<string, PodRef>();
+/**
+ * The node's pods that are ready endpoints of a Service in the scope. A headless Service's pods tend to be members of a
+ * database or a quorum, whose operator may start a failover on a mark, so only a Berth address brings them into scope.
+ */
+function podsInScope(view: ServiceView, node: string): readonly PodRef[] {
+  const behindBerth = new Map<string, PodRef>();
+  const others = new Map<string, PodRef>();
+  const spared = new Set<string>();
   for (const slice of view.slices) {
     for (const { pod, node: podNode, ready } of slice.endpoints) {
-      if (pod === undefined || podNode !== node || !ready) continue;
+      if (pod === undefined || podNode !== node) continue;
       const service = view.serviceOf(slice.service);
-      if (service !== undefined && isManagedByBerth(service, view.classLess)) pods.set(pod.uid, pod);
+      // A Service that is not cached yet may be headless.
+      if (service === undefined || isHeadless(service)) spared.add(pod.uid);
+      if (service === undefined || !ready) continue;
+      if (isManagedByBerth(service, view.classLess)) behindBerth.set(pod.uid, pod);
+      else if (view.scope === "all") others.set(pod.uid, pod);
     }
   }
-  return [...pods.values()];
+  const added = [...others.values()].filter(({ uid }) => !spared.has(uid) && !behindBerth.has(uid));
+  return [...behindBerth.values(), ...added];
 }
 
 /** The node's pods that may have a mark. Every Service counts, since the rules may have changed after the marking. */

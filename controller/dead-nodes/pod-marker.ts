@@ -8,6 +8,7 @@ import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import type { Cache } from "../../lib/kube/informer.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
+import type { MarkScope } from "../../lib/model/dead-nodes.ts";
 import { type Json, parseMeta } from "../../lib/model/decode.ts";
 import type { ObjectMeta } from "../../lib/model/meta.ts";
 import type { NodeAddressList } from "../../lib/model/node.ts";
@@ -31,6 +32,8 @@ export interface PodMarkerDeps extends LeaseReadDeps, Omit<KubeletPortsDeps, "re
   readonly leases: Cache<LeaseSummary>;
   readonly slices: Cache<PodSlice>;
   readonly kubeletRenewals: LeaseTracker;
+  /** May change at any time. Existing marks then stay until their node returns. */
+  scope(): MarkScope;
   warn(warning: Warning): void;
 }
 
@@ -216,8 +219,8 @@ export class PodMarker {
   }
 
   #serviceView(): ServiceView {
-    const { slices, services, classLess } = this.#deps;
-    return { slices: slices.list(), serviceOf: (key) => services.get(key), classLess };
+    const { slices, services, classLess, scope } = this.#deps;
+    return { slices: slices.list(), serviceOf: (key) => services.get(key), classLess, scope: scope() };
   }
 }
 

@@ -7,10 +7,20 @@ import type { Informer } from "../../lib/kube/api.ts";
 import { createInformer } from "../../lib/kube/informer.ts";
 import { apiPath, KUBELET_LEASE_NAMESPACE, kubeletLeasePath } from "../../lib/kube/path.ts";
 import { createLoop, DONE, type Loop, type Outcome } from "../../lib/kube/reconcile-loop.ts";
-import { MARK_PODS_CONFIG_MAP, type MarkPodsStatus } from "../../lib/model/dead-nodes.ts";
-import { parseMeta } from "../../lib/model/decode.ts";
+import {
+  invalidMarkScopeMessage,
+  MARK_PODS_ANNOTATION,
+  MARK_PODS_CONFIG_MAP,
+  MARK_SCOPE_ANNOTATION,
+  MARK_SCOPE_KEY,
+  type MarkPodsStatus,
+  type MarkScope,
+  parseMarkScope,
+} from "../../lib/model/dead-nodes.ts";
+import { asText, fields, type Json } from "../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
 import { nodeOfLeaseKey, parseRenewal } from "../../lib/model/speaker-lease.ts";
+import { truncateToBytes } from "../../lib/model/text.ts";
 import { checkPermissions, type Permission } from "../../lib/preflight/permissions.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import { LeaseTracker } from "../leases/tracker.ts";
@@ -18,7 +28,7 @@ import type { WatchEvent } from "../watches.ts";
 import { parsePodSlice } from "./objects.ts";
 import { PodMarker, type PodMarkerDeps } from "./pod-marker.ts";
 
-interface MarkPodsDeps extends Omit<PodMarkerDeps, "slices" | "kubeletRenewals"> {
+interface MarkPodsDeps extends Omit<PodMarkerDeps, "slices" | "kubeletRenewals" | "scope"> {
   readonly leases: Informer<LeaseSummary>;
 }
 
@@ -29,12 +39,21 @@ const PERMISSIONS: readonly Permission[] = [
 ];
 const RECHECK_FORBIDDEN_MS = 5_000;
 const RECHECK_ALLOWED_MS = 60_000;
+/** A ConfigMap may hold more than fits into the Lease's annotations. */
+const SCOPE_MAX_BYTES = 63;
+
+function parseSetting(raw: Json): { readonly scopeText: string } {
+  const text = asText(fields(fields(raw)["data"])[MARK_SCOPE_KEY]) ?? "";
+  return { scopeText: truncateToBytes(text.trim(), SCOPE_MAX_BYTES) };
+}
 
 export class MarkPodsSetting {
   readonly #deps: MarkPodsDeps;
-  readonly #configMap: Informer<unknown>;
+  readonly #configMap: Informer<ReturnType<typeof parseSetting>>;
   readonly #loop: Loop;
   #status: MarkPodsStatus = "false";
+  /** As of the last reconcile, so that each change is logged once. */
+  #loggedScopeText = "";
   /** The watches that the marker needs. Empty unless the status is "true". */
   #watches: readonly Informer<unknown>[] = [];
   /** Exists once those watches and the speakers' Leases have synced. */
@@ -50,15 +69,16 @@ export class MarkPodsSetting {
       query: { fieldSelector: `metadata.name=${MARK_PODS_CONFIG_MAP}` },
       // The manifests of earlier versions lack the permission.
       isOptional: true,
-      parse: parseMeta,
+      parse: parseSetting,
       onChange: () => this.#loop.add("setting"),
       onSynced: () => {},
     };
     this.#configMap = createInformer(deps.api, options, deps);
   }
 
-  get status(): MarkPodsStatus {
-    return this.#status;
+  get leaseAnnotations(): Readonly<Record<string, string>> {
+    const scope = this.#scopeText === "" ? {} : { [MARK_SCOPE_ANNOTATION]: this.#scopeText };
+    return { [MARK_PODS_ANNOTATION]: this.#status, ...scope };
   }
 
   get informers(): readonly Informer<unknown>[] {
@@ -92,8 +112,23 @@ export class MarkPodsSetting {
     if (isRenewal || gonePeers === undefined) this.#marker?.onReport(node, gonePeers ?? []);
   }
 
+  get #scopeText(): string {
+    return this.#configMap.list()[0]?.scopeText ?? "";
+  }
+
+  #logScopeChange(): void {
+    const { log, namespace } = this.#deps;
+    const text = this.#scopeText;
+    if (text === this.#loggedScopeText) return;
+    this.#loggedScopeText = text;
+    const scope = parseMarkScope(text);
+    if (scope === undefined) log.warn({}, invalidMarkScopeMessage(namespace, text));
+    else log.info({ scope }, "The scope of markPodsNotReady has changed");
+  }
+
   async #reconcile(): Promise<Outcome> {
     const { api, log } = this.#deps;
+    this.#logScopeChange();
     const isOn = this.#configMap.list().length > 0;
     const [problem] = isOn ? await checkPermissions(api, PERMISSIONS) : [];
     const status = problem === undefined ? (`${isOn}` as const) : "forbidden";
@@ -110,9 +145,10 @@ export class MarkPodsSetting {
   #startMarking(): void {
     const deps = this.#deps;
     const kubeletRenewals = new LeaseTracker();
+    const scope = (): MarkScope => parseMarkScope(this.#scopeText) ?? "berth";
     const onSynced = (): void => {
       if (slices.synced && kubeletLeases.synced && deps.leases.synced)
-        this.#marker ??= new PodMarker({ ...deps, slices, kubeletRenewals });
+        this.#marker ??= new PodMarker({ ...deps, slices, kubeletRenewals, scope });
     };
     this.#createMarker = onSynced;
     const onKubeletLease = (key: string): void => {

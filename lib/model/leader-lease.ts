@@ -1,6 +1,6 @@
 /** The Lease on which the controllers elect their leader. */
 import { BerthError } from "../runtime/errors.ts";
-import { MARK_PODS_ANNOTATION, type MarkPodsStatus } from "./dead-nodes.ts";
+import { MARK_PODS_ANNOTATION, MARK_SCOPE_ANNOTATION, type MarkPodsStatus } from "./dead-nodes.ts";
 import { asInteger, asText, fields, type Json, parseMeta } from "./decode.ts";
 import { DHCP_REQUESTS_ANNOTATION } from "./dhcp.ts";
 import { REPORT_IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
@@ -19,6 +19,8 @@ export interface LeaderLease {
   readonly renewTime: string;
   /** For diagnosis only. Absent if markPodsNotReady is off. */
   readonly markPods?: Exclude<MarkPodsStatus, "false">;
+  /** The input of `parseMarkScope`. Absent if the Lease has no such annotation. */
+  readonly markScopeText?: string;
   /** Present while the speakers are asked to report IPv6 prefixes. */
   readonly asksForIpv6Prefixes?: true;
   /** The input of `parseDhcpRequests`. Absent if the Lease has no such annotation. */
@@ -31,6 +33,7 @@ export function parseLeaderLease(raw: Json): LeaderLease {
   const spec = fields(fields(raw)["spec"]);
   if (meta === undefined) throw new BerthError("bad-object", "the API server response is not a valid Lease");
   const markPods = meta.annotations[MARK_PODS_ANNOTATION];
+  const markScopeText = meta.annotations[MARK_SCOPE_ANNOTATION];
   const dhcpRequestsJson = meta.annotations[DHCP_REQUESTS_ANNOTATION];
   return {
     resourceVersion: meta.resourceVersion,
@@ -38,6 +41,7 @@ export function parseLeaderLease(raw: Json): LeaderLease {
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
     renewTime: asText(spec["renewTime"]) ?? "",
     ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
+    ...(markScopeText === undefined ? {} : { markScopeText }),
     ...(meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true" ? { asksForIpv6Prefixes: true } : {}),
     ...(dhcpRequestsJson === undefined ? {} : { dhcpRequestsJson }),
   };

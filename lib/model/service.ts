@@ -128,6 +128,10 @@ export function parsePort(raw: Json): readonly ServicePort[] {
   return [{ name: asText(name) ?? "", protocol, port: number }];
 }
 
+export function isHeadless({ clusterIPs }: Service): boolean {
+  return clusterIPs.includes("None");
+}
+
 export function serviceKey(meta: { readonly namespace: string; readonly name: string }): string {
   return `${meta.namespace}/${meta.name}`;
 }

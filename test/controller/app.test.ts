@@ -4,7 +4,7 @@ import { App } from "../../controller/app.ts";
 import { createWatches } from "../../controller/watches.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { MARK_PODS_CONFIG_MAP } from "../../lib/model/dead-nodes.ts";
-import type { Json } from "../../lib/model/decode.ts";
+import { fields, type Json } from "../../lib/model/decode.ts";
 import { type Logger, silentLogger } from "../../lib/runtime/log.ts";
 import { FakeApi, FakeTime, settle } from "../lib/kube/fakes.ts";
 import { clientOf, MemoryApi } from "../lib/kube/memory-api.ts";
@@ -34,6 +34,8 @@ class Cluster {
       this.paths.push(path);
       if (path === LEADER) return this.store.call({ verb, path, body, patch });
       if (path.endsWith("/selfsubjectaccessreviews")) return { status: { allowed: true } };
+      if (path === "/api/v1/nodes/n2") return { metadata: { name: "n2" } };
+      if (path === `${LEASES}/berth-speaker-n2` && verb === "get") return speakerLease(1, "n2");
       if (path.endsWith("/ippools")) return { metadata: { resourceVersion: "1" }, items: this.pools };
       return { metadata: { resourceVersion: "1" }, items: path === LEASES ? await this.listLeases() : [] };
     }),
@@ -68,7 +70,8 @@ class Cluster {
 
   start(hasWebUi = false) {
     const messages: string[] = [];
-    const log: Logger = { ...silentLogger, info: (_: object, message: string) => void messages.push(message) };
+    const record = (_: object, message: string) => void messages.push(message);
+    const log: Logger = { ...silentLogger, info: record, warn: record };
     const webUi = () => ({ onWatchEvent: () => {}, onSynced: () => {}, close: () => {} });
     const app = new App({
       ...{ api: this.api, clock: this.time, scheduler: this.time, random: seededRandom(1), log },
@@ -76,7 +79,7 @@ class Cluster {
       ...{ concurrency: 1, onLogLevel: () => {}, startWebUi: hasWebUi ? webUi : undefined },
     });
     app.start();
-    return { app, hasWorked: () => messages.includes("Started reconciling as leader") };
+    return { app, messages, hasWorked: () => messages.includes("Started reconciling as leader") };
   }
 }
 
@@ -176,6 +179,49 @@ test("a standby watches the Leases while markPodsNotReady is on, and checks node
   cluster.openWatch("/configmaps")?.handlers.onEvent("DELETED", SETTING);
   await cluster.follow(10_000);
   expect(cluster.watchesLeases).toBe(false);
+});
+
+test.each([
+  { data: {}, published: undefined, warnings: 0 },
+  { data: { scope: "all\n" }, published: "all", warnings: 0 },
+  { data: { scope: "everything" }, published: "everything", warnings: 1 },
+  { data: { scope: "x".repeat(300_000) }, published: `${"x".repeat(60)}…`, warnings: 1 },
+])("the leader publishes the scope $published beside the status true", async ({ data, published, warnings }) => {
+  const cluster = new Cluster();
+  const { messages } = cluster.start();
+  await cluster.time.advance(20_000);
+  cluster.openWatch("/configmaps")?.handlers.onEvent("ADDED", { ...SETTING, data });
+  await cluster.time.advance(70_000);
+  const annotations = fields(fields(fields(cluster.store.read(LEADER))["metadata"])["annotations"]);
+  expect(annotations["berth.dev/mark-pods-not-ready"]).toBe("true");
+  expect(annotations["berth.dev/mark-pods-scope"]).toBe(published);
+  expect(messages.filter((message) => message.includes("invalid scope"))).toHaveLength(warnings);
+});
+
+test.each([
+  { scope: "All", isRead: true },
+  { scope: "berth", isRead: false },
+  { scope: "everything", isRead: false },
+])("with the scope $scope, a ClusterIP Service's pod is read for marking: $isRead", async ({ scope, isRead }) => {
+  const cluster = new Cluster();
+  cluster.listLeases = async () => [speakerLease(1), speakerLease(1, "n2")];
+  cluster.start(true);
+  await cluster.follow(5_000);
+  const add = (resource: string, object: Json) => cluster.openWatch(resource)?.handlers.onEvent("ADDED", object);
+  const meta = (name: string) => ({ name, uid: name, resourceVersion: "2" });
+  for (const name of ["n1", "n2"]) add("/nodes", { metadata: meta(name) });
+  add("/services", { metadata: { ...meta("shop"), namespace: "default" } });
+  add("/configmaps", { ...SETTING, data: { scope } });
+  await cluster.follow(2_400);
+  add("/endpointslices", {
+    metadata: { ...meta("shop"), namespace: "default", labels: { "kubernetes.io/service-name": "shop" } },
+    endpoints: ["n1", "n2"].map((nodeName) => ({ nodeName, targetRef: { kind: "Pod", ...meta(`shop-${nodeName}`) } })),
+  });
+  const lease = fields(speakerLease(3));
+  const annotations = { "berth.dev/gone-peers": JSON.stringify({ instance: "speaker/1", nodes: ["n2"] }) };
+  add(LEASES, { ...lease, metadata: { ...fields(lease["metadata"]), annotations } });
+  await cluster.follow(2_400);
+  expect(cluster.paths.includes("/api/v1/namespaces/default/pods/shop-n2")).toBe(isRead);
 });
 
 test("a Lease that changed while no watch was running does not count as a renewal that was seen", async () => {

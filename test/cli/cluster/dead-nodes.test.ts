@@ -32,12 +32,16 @@ interface Situation {
   /** The time since n1 took the address over from a failed node. */
   readonly failoverAgoMs?: number;
   readonly markPods?: string;
+  readonly scope?: string;
   readonly lists?: Lists;
 }
 
 /** The Service web has a pod on each of n1 and n2. */
-function apiFor({ silentMs = 5_000, kubeletSilentMs, n1, failoverAgoMs, markPods, lists }: Situation): KubeApi {
-  const annotations = markPods === undefined ? {} : { "berth.dev/mark-pods-not-ready": markPods };
+function apiFor({ silentMs = 5_000, kubeletSilentMs, n1, failoverAgoMs, markPods, scope, lists }: Situation): KubeApi {
+  const annotations = {
+    ...(markPods === undefined ? {} : { "berth.dev/mark-pods-not-ready": markPods }),
+    ...(scope === undefined ? {} : { "berth.dev/mark-pods-scope": scope }),
+  };
   const leader = { ...fields(controller()), metadata: { name: "berth-controller", annotations } };
   const holder = { node: "n1", epoch: 2, since: ago(failoverAgoMs ?? 0), reason: "holder-unreachable" };
   const api = fakeApiFor({
@@ -178,6 +182,17 @@ describe("doctor", () => {
 
   test.each([{}, { markPods: "false" }, { markPods: "true" }])("accepts a healthy cluster with %j", async (setting) => {
     expect(await problems({ silentMs: 0, ...setting })).toEqual([]);
+  });
+
+  test.each([
+    [{}, true, /on for the pods of Berth's Services only/],
+    [{ scope: "all" }, true, /on for the pods of all Services/],
+    [{ scope: "al" }, false, /invalid scope "al", .* only Berth's Services.* kubectl -n berth-system patch configmap/],
+  ])("says which pods are marked with %j", async (setting, isGood, text) => {
+    const findings = runChecks(await read(apiFor({ silentMs: 0, markPods: "true", ...setting })), environment);
+    expect(findings.filter(({ message }) => message.includes("markPodsNotReady"))).toMatchObject([
+      { isGood, message: expect.stringMatching(text) },
+    ]);
   });
 
   test("says what to apply if the controller lacks the permissions", async () => {

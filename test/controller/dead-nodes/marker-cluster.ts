@@ -6,7 +6,7 @@ import { parseServiceWithRelevantAnnotations } from "../../../controller/ipam/ru
 import { parseLeaseSummary } from "../../../controller/leases/summary.ts";
 import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 import { objectKey } from "../../../lib/kube/path.ts";
-import { GONE_PEERS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
+import { GONE_PEERS_ANNOTATION, type MarkScope } from "../../../lib/model/dead-nodes.ts";
 import { fields, items, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseNodeAddresses } from "../../../lib/model/node.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
@@ -33,6 +33,7 @@ export class MarkerCluster {
   readonly ports = new Set<string>();
   /** Called before each write to a pod's status. It may throw, to refuse the write. */
   beforeWrite: (pod: string) => void = () => {};
+  scope: MarkScope = "berth";
   readonly #time = new FakeTime();
   readonly #names: readonly string[];
   readonly #renewals = new LeaseTracker();
@@ -167,6 +168,7 @@ export class MarkerCluster {
       random: seededRandom(1),
       log: silentLogger,
       classLess: true,
+      scope: () => this.scope,
       renewals: this.#renewals,
       kubeletRenewals: this.#kubeletRenewals,
       services: this.#cache("services", parseServiceWithRelevantAnnotations),
