@@ -103,7 +103,8 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: berth-mark-pod
 subjects:
   - { kind: ServiceAccount, name: berth-controller, namespace: berth-system }
 ---
-# The feature is on while this ConfigMap exists, so it comes last.
+# The feature is on while this ConfigMap exists, so it comes last. Its key `scope` is `berth`, the default, or `all`.
+# This file has no data, so that applying it again keeps the scope that you have set.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -43,8 +43,9 @@ controller:
   # Have speakers probe free pool addresses to detect other hosts using them. Disable this if your network treats it as
   # a scan.
   probeFreeAddresses: true
-  # When a node dies, mark its pods behind Berth's Services not ready, so that they stop getting traffic at once. Lets
-  # the controller read all pods and change their Ready condition.
+  # When a node dies, mark its pods not ready, so that they stop getting traffic at once. `true` covers the pods behind
+  # Berth's Services. `all` adds those of other Services, such as an ingress's backends, unless a headless Service
+  # selects them. Both let the controller read all pods and change their Ready condition.
   markPodsNotReady: false
   # Additional environment variables, such as those for the flags in docs/reference.md: [{ name: …, value: … }]
   extraEnv: []

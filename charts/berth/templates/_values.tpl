@@ -18,3 +18,14 @@ values.yaml, so `make manifest` copies it to files/defaults.yaml.
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* Returns controller.markPodsNotReady as "true" or "all", or nothing if it is off. */ -}}
+{{- define "berth.markPods" }}
+{{- $text := toString .Values.controller.markPodsNotReady }}
+{{- $value := $text | trim | lower }}
+{{- if has $value (list "true" "all") }}
+{{- $value }}
+{{- else if ne $value "false" }}
+{{- fail (printf "controller.markPodsNotReady: invalid value %q. Use false, true for the pods of Berth's Services, or all for those of every Service" $text) }}
+{{- end }}
+{{- end }}

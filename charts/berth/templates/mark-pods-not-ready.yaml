@@ -1,4 +1,9 @@
 {{- include "berth.applyDefaults" . }}
-{{- if .Values.controller.markPodsNotReady }}
+{{- $markPods := include "berth.markPods" . }}
+{{- if $markPods }}
 {{ include "berth.file" (list . "mark-pods-not-ready.yaml") }}
+{{- /* The file ends with the ConfigMap. */}}
+{{- if eq $markPods "all" }}
+data: { scope: all }
+{{- end }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
   egress:
     # Some network plugins match the port of the `kubernetes` Service, others its target port.
     - ports: [{ protocol: TCP, port: 443 }, { protocol: TCP, port: {{ .Values.networkpolicies.apiPort }} }]
-    {{- if .Values.controller.markPodsNotReady }}
+    {{- if include "berth.markPods" . }}
     # The controller connects to a kubelet to check whether a node that no speaker can probe is alive.
     - ports: [{ protocol: TCP, port: 10250 }]
     {{- end }}

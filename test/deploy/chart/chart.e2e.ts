@@ -377,6 +377,20 @@ describe("the chart", () => {
     expect(await render(["controller.markPodsNotReady=true"])).toEqual({ ...plain, ...original });
   });
 
+  test.each(["all", "All"])("controller.markPodsNotReady=%s differs from true only in the scope", async (value) => {
+    const renderWith = (one: string) => render(["networkpolicies.enabled=true", `controller.markPodsNotReady=${one}`]);
+    expect(differences(await renderWith("true"), await renderWith(value))).toEqual([
+      "ConfigMap berth-mark-pods-not-ready data.scope: all",
+    ]);
+  });
+
+  test.each([true, false])("controller.markPodsNotReady=%s means the same in quotes", async (value) => {
+    const templateFor = (markPodsNotReady: Json) =>
+      templateWith(helm, { controller: { markPodsNotReady }, networkpolicies: { enabled: true } });
+    const { stdout } = await templateFor(value);
+    expect(await templateFor(`${value}`)).toMatchObject({ code: 0, stdout });
+  });
+
   test.each(effects)("$set has exactly the intended effect", async ({ set, changes }) => {
     expect(differences(plain, await render([set]))).toEqual(changes);
   });
@@ -405,6 +419,10 @@ describe("the chart", () => {
     ...["0", "0%", "101%", "-1", "1.5", "all"].map((value) => ({
       set: `speaker.maxSurge=${value}`,
       says: [`speaker.maxSurge: invalid value "${value}"`, "a percentage from 1% to 100%"],
+    })),
+    ...["everything", "1", ""].map((value) => ({
+      set: `controller.markPodsNotReady=${value}`,
+      says: [`controller.markPodsNotReady: invalid value "${value}"`, "Use false, true for", "or all for"],
     })),
     { set: "crds.keep=yes", says: ["/crds/keep", "want boolean"] },
     { set: "image.repository=", says: ["/image/repository", "want 1"] },
