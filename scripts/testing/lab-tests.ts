@@ -71,7 +71,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   lab: 90,
   "lan-rollback": 170,
   "layer2-group": 150,
-  "mark-pods": 70,
+  "mark-pods": 100,
   "address-retention": 120,
   nodes: 90,
   "no-disruption": 590,

@@ -6,10 +6,14 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "@jest/globals";
+import { measureOutage, PAIR, placePair, SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
 import { prepareTraefik, type Traefik } from "../lab/addons/traefik.ts";
 import { runOrThrow } from "../lab/host/run.ts";
+import type { PodObject } from "./api-objects.ts";
+import { MARK_PODS } from "./berth.ts";
 import { useBerth } from "./fixture.ts";
-import { example, examplesDir } from "./manifests.ts";
+import { example, examplesDir, namespace, service } from "./manifests.ts";
+import { setMarkScope } from "./mark-scope.ts";
 
 const HOST = "shop.example.com";
 const SITES = ["shop", "shop-admin"];
@@ -97,3 +101,34 @@ test("Gateway API routes the same paths through the same address", async () => {
   await expectSites();
   await published("gateway", ".status.addresses[0].value");
 }, 120_000);
+
+/** Routes every request without a known host name, as the lab's client sends them, to the Service. */
+function catchAllIngress(name: string, ns: string): object {
+  const paths = [{ path: "/", pathType: "Prefix", backend: { service: { name, port: { number: 80 } } } }];
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: { name, namespace: ns },
+    spec: { ingressClassName: "traefik", rules: [{ http: { paths } }] },
+  };
+}
+
+test("with markPodsNotReady=all, requests fail for at most 2.5 s after a backend's node dies", async () => {
+  const ns = "ingress-backends";
+  const { items } = await lab.get<{ items: PodObject[] }>("/api/v1/namespaces/traefik/pods");
+  const survivor = items[0]?.spec.nodeName ?? "";
+  const [active] = await berth.controllerNodes();
+  const victim = lab.nodes.find(({ name }) => name !== survivor && name !== active)?.name ?? "";
+  onCleanUp(() => berth.deleteNamespace(ns));
+  await berth.apply(namespace(ns));
+  await placePair(berth, [victim, survivor], ns);
+  await berth.apply(service(PAIR, { namespace: ns, type: "ClusterIP", ports: [80] }), catchAllIngress(PAIR, ns));
+  onCleanUp(() => berth.setMarkPods(MARK_PODS));
+  await berth.setMarkPods(true);
+  onCleanUp(() => setMarkScope(berth, "berth"));
+  await setMarkScope(berth, "all");
+  const outage = { namespace: ns, victim, client: "c1", addresses: { cluster: address }, downMs: SHORT_OUTAGE_MS };
+  const { failed, lastFailedMs } = (await measureOutage(lab, outage)).failures.cluster;
+  expect(failed).toBeGreaterThan(0);
+  expect(lastFailedMs).toBeLessThanOrEqual(2_500);
+}, 300_000);

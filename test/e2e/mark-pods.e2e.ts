@@ -7,6 +7,7 @@ import { isPodReady, type PodObject } from "./api-objects.ts";
 import { berthNamespace, MARK_PODS } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { backend, manualPool } from "./manifests.ts";
+import { setMarkScope } from "./mark-scope.ts";
 
 const ns = "mark-pods";
 
@@ -25,6 +26,11 @@ beforeAll(async () => {
   await berth.apply(manualPool(ns, ["10.99.0.50-10.99.0.59"]));
   for (const [app, nodes] of Object.entries(apps))
     await berth.apply(backend(app, nodes, ns), tenant.serviceManifest(app, ns, { app }));
+  for (const [app, spec] of Object.entries({ internal: {}, headless: { clusterIP: "None" } })) {
+    const options = { app, type: "ClusterIP", spec } as const;
+    await berth.apply(backend(app, pair, ns), tenant.serviceManifest(app, undefined, options));
+    await berth.rollout(app, ns);
+  }
   await tenant.annotate("exempt", "berth.dev/mark-pods-not-ready=false");
   for (const app of Object.keys(apps)) {
     await berth.rollout(app, ns);
@@ -103,3 +109,25 @@ test("marks the pods of a node that still reaches the API server at most once, a
   await untilNotReady();
   expect((await markEvents()).length).toBeLessThanOrEqual(before + 1);
 }, 120_000);
+
+test("with the scope all, marks a ClusterIP Service's pod but no headless one's, and undoes that in any scope", async () => {
+  await berth.setMarkPods(true);
+  // The speakers must first withdraw their reports from any earlier fault.
+  await berth.untilLeasesRenewed(Date.now() + 3_000);
+  try {
+    await setMarkScope(berth, "all");
+    await lab.stopProgram(`kubelet-${victim}`);
+    try {
+      await lab.pullCable(victim);
+      await untilNotReady("internal", "web");
+      await setMarkScope(berth, "berth");
+      await untilNotReady("internal", "web");
+      await lab.plugCable(victim);
+      await untilNotReady();
+    } finally {
+      lab.startProgram(`kubelet-${victim}`);
+    }
+  } finally {
+    await setMarkScope(berth, "berth");
+  }
+}, 180_000);
