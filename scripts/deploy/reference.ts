@@ -29,7 +29,11 @@ const annotations: readonly (readonly [name: string, kind: string, value: string
       "The prefix `only-IPv4:` or `only-IPv6:` limits that to one family.",
   ],
   ["berth.dev/hostname", "Service", "The hostname of its [DHCP lease](lan.md#reservations-and-dns-names)."],
-  ["berth.dev/mark-pods-not-ready", "Service", 'Any value but `"true"` exempts its pods from `markPodsNotReady`.'],
+  [
+    "berth.dev/mark-pods-not-ready",
+    "Service",
+    'Any value but `"true"` exempts it from `avoidDeadNodes`, and its pods from `markPodsNotReady`.',
+  ],
   ["berth.dev/drained", "Node", "The node announces only as a last resort. `kubectl berth drain` sets it."],
   ["berth.dev/log-level", "Node", "Overrides the speaker's log level."],
   ["berth.dev/move-to", "VirtualIP", "`kubectl berth move` sets it."],

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "@jest/globals";
-import { measureOutage, PAIR, placePair, SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
+import { BACKENDS, measureOutage, placePods, SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
 import { prepareTraefik, type Traefik } from "../lab/addons/traefik.ts";
 import { runOrThrow } from "../lab/host/run.ts";
 import type { PodObject } from "./api-objects.ts";
@@ -121,8 +121,11 @@ test("with markPodsNotReady=all, requests fail for at most 2.5 s after a backend
   const victim = lab.nodes.find(({ name }) => name !== survivor && name !== active)?.name ?? "";
   onCleanUp(() => berth.deleteNamespace(ns));
   await berth.apply(namespace(ns));
-  await placePair(berth, [victim, survivor], ns);
-  await berth.apply(service(PAIR, { namespace: ns, type: "ClusterIP", ports: [80] }), catchAllIngress(PAIR, ns));
+  await placePods(berth, [victim, survivor], ns);
+  await berth.apply(
+    service(BACKENDS, { namespace: ns, type: "ClusterIP", ports: [80] }),
+    catchAllIngress(BACKENDS, ns),
+  );
   onCleanUp(() => berth.setMarkPods(MARK_PODS));
   await berth.setMarkPods(true);
   onCleanUp(() => setMarkScope(berth, "berth"));
