@@ -40,6 +40,10 @@ describe("a node becomes dead", () => {
     expect(deadIn(view, 1_100)).toEqual([]);
   });
 
+  test("not if only its speaker is silent, even after a missed renewal", () => {
+    expect(deadIn(withRenewal(withVerdict(HEALTHY, "n3", { kind: "silent" }), "n1", 5_000), 6_000)).toEqual([]);
+  });
+
   test("if it is gone on both networks", () => {
     expect(deadIn(withVerdict(TWO_NETWORKS, "n3", {}, "eth1"))).toEqual(["n3"]);
   });

@@ -99,6 +99,20 @@ async function started(options: Partial<SteeringOptions> = {}) {
   return all;
 }
 
+test("the check at start-up steers no address, and removes the tables of both families", async () => {
+  const scripts: string[] = [];
+  const runNft = async (script: string) => {
+    scripts.push(script);
+    return ok("");
+  };
+  await started({ runNft });
+  expect(scripts).toEqual([
+    "delete table ip6 berth_steering\n",
+    expect.stringContaining("timeout 30s; }"),
+    "delete table ip berth_steering\n",
+  ]);
+});
+
 test("while all nodes are alive, nothing runs or is relisted after the check at start-up", async () => {
   const { steering, kernel, seen, pollAfter } = await started();
   steering.onWatchEvent({ type: "endpoints" } as Parameters<Steering["onWatchEvent"]>[0]);
@@ -132,6 +146,20 @@ test("a verdict starts an update without waiting for the next poll", async () =>
   const { steering, kernel, cluster } = await started({ onReport: (report) => report.includes("n3") && resolve() });
   cluster.view = GONE;
   steering.onLayer2Step();
+  await promise;
+  expect(kernel.table).toContain(RULE);
+});
+
+test("a change of endpoints starts an update without waiting for the next poll", async () => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { steering, kernel, cluster, pollAfter } = await started({
+    onReport: (report) => report.includes("n3") && resolve(),
+  });
+  const { slices } = cluster;
+  cluster.slices = [];
+  await pollAfter(1_000, GONE);
+  cluster.slices = slices;
+  steering.onWatchEvent({ type: "endpoints" } as Parameters<Steering["onWatchEvent"]>[0]);
   await promise;
   expect(kernel.table).toContain(RULE);
 });
@@ -234,6 +262,13 @@ describe("when the speaker is replaced", () => {
     await pollAfter(60_000);
     expect([kernel.table, kernel.entries]).toEqual([expect.stringContaining(RULE), [OPEN, TO_LIVE_POD]]);
     expect(seen.reports.at(-1)?.deadNodes).toEqual(STEERED);
+  });
+
+  test("a process that already holds the Lease inherits nothing from a late watch event", async () => {
+    const { steering, kernel, pollAfter } = await started();
+    steering.onOwnLease(previous);
+    await pollAfter(0);
+    expect(kernel.calls).toEqual([]);
   });
 
   test("the new process removes the rules for a node that has renewed its Lease since", async () => {
