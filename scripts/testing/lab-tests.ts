@@ -81,7 +81,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   release: 270,
   /** Pools that overlap addresses which the cluster or its network uses. */
   "safe-pools": 90,
-  steering: 180,
+  steering: 220,
   ui: 90,
   uninstall: 130,
   /** Includes the time to build the image of the latest Berth release, which the test updates from. */

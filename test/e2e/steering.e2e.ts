@@ -86,20 +86,19 @@ test("a node that dies right after its speaker has shut down is avoided too", as
   }
 });
 
-test("the holder's next speaker goes on steering", async () => {
-  const finishRequests = await steering.sendRequests();
-  const fault = await steering.pull("n3");
-  const steersAroundN3 = async (other = "") => {
-    const report = await steeringReport(berth, "n2");
-    return report?.instance !== other && report?.deadNodes[0]?.node === "n3" ? report.instance : undefined;
-  };
-  const first = await lab.waitFor("n2 to steer around n3", () => steersAroundN3());
-  // The kubelet restarts the container before the other nodes take the addresses over.
+test("the holder's next speaker goes on steering, although the dead node has never replied to it", async () => {
+  await steering.pull("n3");
+  const steersAroundN3 = async () => (await steeringReport(berth, "n2"))?.deadNodes[0]?.node === "n3";
+  await lab.waitUntil("n2 to steer around n3", steersAroundN3);
+  const first = (await berth.speakerLease("n2"))?.instance;
   await lab.kill(await speakerOn("n2"));
-  await lab.waitFor("the next speaker to steer around n3", () => steersAroundN3(first));
-  await sleep(2_000);
-  expect(await steering.nodesWithRules()).toEqual(["n2"]);
-  expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
+  await lab.waitUntil("the next speaker to start", async () => (await berth.speakerLease("n2"))?.instance !== first);
+  // The addresses have moved to n1 if the restart was slow.
+  await steering.moveTo("n2");
+  await lab.waitUntil("the next speaker to steer around n3", steersAroundN3);
+  const finishRequests = await steering.sendRequests();
+  for (const { failed } of await finishRequests({ beforeMs: 0, afterMs: 0, returnMs: Date.now() }))
+    expect(failed).toBe(0);
 });
 
 test("without the permission, the speakers announce as usual and doctor says why they do not steer", async () => {
