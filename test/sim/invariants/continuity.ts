@@ -113,8 +113,13 @@ export class ContinuityChecker {
       if (isBroken || isUnresolved) this.#brokenMs.set(network, now);
     }
     this.#restoredMs = Math.max(this.#restoredMs, this.#context.restoredMs());
-    if (now - this.#restoredMs >= RESTORE_SETTLE_MS) return;
+    if (!this.isRestoreSettling) return;
     if (this.#context.processes.keys().some((node) => !this.#context.reachesApi(node))) this.#restoredMs = now;
+  }
+
+  /** Whether etcd was restored so recently that a speaker may not have noticed, or may still be waiting for a Lease. */
+  get isRestoreSettling(): boolean {
+    return this.#context.now() - this.#restoredMs < RESTORE_SETTLE_MS;
   }
 
   /** Called for each address with the nodes that announce it. */
@@ -181,7 +186,7 @@ export class ContinuityChecker {
     }
     // A node that withdrew in favour of another is not responsible when that other node dies.
     if (this.#lastAnnouncers.get(address)?.includes(node) !== true) return undefined;
-    if (meta.deletionTimestamp !== undefined || now - this.#restoredMs < RESTORE_SETTLE_MS) return undefined;
+    if (meta.deletionTimestamp !== undefined || this.isRestoreSettling) return undefined;
     if (!canAnnounce(process) || now - (this.#unableMs.get(process) ?? NEVER) < CATCH_UP_MS) return undefined;
     const network = this.#context.networkFor(address);
     if (network.unplugged.has(node) || network.off.has(node) || network.unanswered.has(`${node} ${address}`))

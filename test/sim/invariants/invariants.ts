@@ -86,6 +86,7 @@ export class Invariants {
       simulation,
       history: this.#history,
       reportViolation,
+      isRestoreSettling: () => this.#continuity.isRestoreSettling,
       callMs: 2 * limits.confirmMs,
     });
     this.overlaps = new OverlapChecker({

@@ -8,8 +8,6 @@ import { type Bound, DRIFT, recordLongest, TRUST_ANNOUNCEMENT_MS } from "./bound
 import type { FaultHistory, SimulationView } from "./fault-history.ts";
 import { type RecoveryConditions, recoveryBoundFor } from "./recovery-bounds.ts";
 
-/** As in continuity.ts. By then a renewal has revealed the restore, and any restored Lease has expired. */
-const RESTORE_SETTLE_MS = 60_000;
 /** A speaker that has run for this long has found its probe targets and read the records. */
 const SETTLED_MS = 5_000;
 
@@ -17,6 +15,7 @@ export interface LivenessOptions {
   readonly simulation: SimulationView;
   readonly history: FaultHistory;
   readonly reportViolation: (message: string) => void;
+  readonly isRestoreSettling: () => boolean;
   /** The round trip of an API call. */
   readonly callMs: number;
 }
@@ -50,12 +49,10 @@ export class LivenessChecker {
    * running.
    */
   #boundOf(vip: VirtualIP): Bound {
-    const { simulation } = this.#options;
     const { holder } = vip;
-    const wasRestored = simulation.now() - simulation.api.restoredMs < RESTORE_SETTLE_MS;
     const { isMonitored, wasAnnounced } = this.#peerKnowledge(vip);
     return recoveryBoundFor({
-      wasRestored,
+      wasRestored: this.#options.isRestoreSettling(),
       isHolderRunning: this.#isHolderRunning(holder),
       isMonitored,
       wasAnnounced,
