@@ -19,7 +19,7 @@ export const REQUEST_TIMEOUT_MS = 10_000;
 /** Longer than a request's timeout, so that the node's return rescues none of the first requests. */
 export const SHORT_OUTAGE_MS = 15_000;
 /** Kubernetes marks a Node as not ready after about 50 s. */
-export const UNAIDED_OUTAGE_MS = 75_000;
+export const UNAIDED_OUTAGE_MS = 90_000;
 /** Lets the failure detectors start to probe a new holder. */
 const WARM_UP_MS = 1_500;
 /** How long requests go on once the returned node's pod serves. */

@@ -48,10 +48,18 @@ type Victim = DeadNodeRow["victim"];
 const AGENTS = ["holder", "controller", "other", "bgp"] as const;
 const SERVERS = ["only-server", "leader-of-three"] as const;
 const GOAL_MS = { holder: 2_000, controller: 2_000, other: 2_500, bgp: 15_000 } as const;
+const FAILED_IN_80_S = (80 * REQUESTS_PER_SECOND) / 2;
+/** In a run of 150 s or more, reused source ports fail for two more minutes. Without recovery, 3,750 would fail. */
+const FAILED_IN_LONG_RUN = 3_000;
 
 function rowFor(setting: DeadNodeRow["setting"], victim: Victim) {
   const servers = victim === "only-server" ? 1 : victim === "leader-of-three" ? 3 : 0;
   return { name: `dead-node/${setting}/${victim}`, victim, setting, servers } as const;
+}
+
+/** A router rehashes when a next hop returns, which can reset the request that is in flight at that moment. */
+function afterReturn(victim: Victim): Limits {
+  return { failedAfterReturn: victim === "bgp" ? 2 : 0 };
 }
 
 function marked(victim: (typeof AGENTS)[number]): DeadNodeRow {
@@ -62,15 +70,24 @@ function marked(victim: (typeof AGENTS)[number]): DeadNodeRow {
     ...rowFor("marked", victim),
     downMs: victim === "bgp" ? 2 * SHORT_OUTAGE_MS : SHORT_OUTAGE_MS,
     runs: 20,
-    within: { clusterMs: 2 * limitMs, localMs: 3_000, failed, failedAfterReturn: 0, returnMs: 40_000 },
+    within: { clusterMs: 2 * limitMs, localMs: 3_000, failed, returnMs: 40_000, ...afterReturn(victim) },
     goal: { clusterMs: limitMs, localMs: limitMs, returnMs: 20_000, ...median },
   };
 }
 
-/** With policy Cluster, requests fail until Kubernetes marks the Node as not ready. */
-function unaided(victim: Victim): DeadNodeRow {
-  const within = { clusterMs: UNAIDED_OUTAGE_MS - 5_000, localMs: 3_000, failedAfterReturn: 0, returnMs: 60_000 };
-  return { ...rowFor("default", victim), downMs: UNAIDED_OUTAGE_MS, runs: 3, within, goal: {} };
+/**
+ * With policy Cluster, half of the requests fail until Kubernetes marks the Node as not ready. So many source ports are
+ * then bound to the dead pod that failures have no clear end. The limit is therefore the count for 80 s.
+ */
+function unaided(victim: Victim, failed = FAILED_IN_80_S): DeadNodeRow {
+  const within = { failed, localMs: 3_000, returnMs: 60_000, ...afterReturn(victim) };
+  return {
+    ...rowFor("default", victim),
+    downMs: UNAIDED_OUTAGE_MS,
+    runs: 3,
+    within,
+    goal: { failed: FAILED_IN_LONG_RUN },
+  };
 }
 
 /** The control plane fails over slowly or not at all, so failures have no limit until the node returns. */
@@ -89,8 +106,8 @@ const longOutage = { downMs: 300_000, runs: 1 };
 export const deadNodeRows: readonly DeadNodeRow[] = [
   ...AGENTS.map(marked),
   { ...marked("holder"), ...longOutage, name: "dead-node/5m/marked" },
-  ...AGENTS.map(unaided),
-  { ...unaided("holder"), ...longOutage, name: "dead-node/5m/default" },
+  ...AGENTS.map((victim) => unaided(victim)),
+  { ...unaided("holder", FAILED_IN_LONG_RUN), ...longOutage, name: "dead-node/5m/default" },
   ...(["holder", "other", ...SERVERS] as const).map(steered),
   ...SERVERS.flatMap((victim) => [withoutControlPlane("default", victim), withoutControlPlane("marked", victim)]),
 ];
