@@ -1,5 +1,6 @@
 /** Changes and observes the setting avoidDeadNodes in the lab. */
 import { readSteeringReport, type SteeringReport } from "../../lib/model/steering.ts";
+import type { Lab } from "../lab/lab.ts";
 import { type Berth, berthNamespace, optionalManifestPath } from "./berth.ts";
 
 /** Turns the setting on or off as the manual says, and waits until that has taken effect on every node. */
@@ -24,4 +25,15 @@ export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void
 export async function steeringReport(berth: Berth, node: string): Promise<SteeringReport | undefined> {
   const lease = await berth.speakerLease(node);
   return lease && readSteeringReport(lease);
+}
+
+/** The nodes that have a table for avoidDeadNodes. */
+export async function nodesWithRules(lab: Lab): Promise<readonly string[]> {
+  const tables = await Promise.all(lab.nodes.map(({ name }) => lab.exec(name, ["nft", "list", "tables"])));
+  return lab.nodes.filter((_, index) => tables[index]?.stdout.includes("berth_steering")).map(({ name }) => name);
+}
+
+export function untilRulesAreGone(lab: Lab): Promise<void> {
+  const areGone = async () => (await nodesWithRules(lab)).length === 0;
+  return lab.waitUntil("the steering rules to be gone", areGone, { timeoutMs: 60_000 });
 }

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, expect, test } from "@jest/globals";
 import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
+import { nodesWithRules, untilRulesAreGone } from "./avoid-dead-nodes.ts";
 import { target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { SteeringFixture } from "./steering-fixture.ts";
@@ -21,16 +22,16 @@ beforeAll(async () => {
 
 test("no new request fails, and no client outside the source ranges is served", async () => {
   expect(lab.servers.map(({ name }) => name)).toEqual(["n1"]);
-  expect(await steering.nodesWithRules()).toEqual([]);
-  const excluded = steering.addresses.map((address) => steering.connect("c2", target(address), "http"));
+  expect(await nodesWithRules(lab)).toEqual([]);
+  const excluded = steering.addresses.map((address) => steering.clients.connect("c2", target(address)));
   const finishRequests = await steering.sendRequests();
   const fault = await steering.pull("n1");
   await sleep(SHORT_OUTAGE_MS);
   await expect(lab.get("/version")).rejects.toThrow("does not respond");
-  expect(await steering.nodesWithRules()).not.toEqual([]);
+  expect(await nodesWithRules(lab)).not.toEqual([]);
   const returnMs = Date.now();
   await lab.plugCable("n1");
-  await steering.untilRulesAreGone();
+  await untilRulesAreGone(lab);
   await sleep(1_000);
 
   for (const { failed, failedInFlight, failedAfterReturn, slow } of await finishRequests({ ...fault, returnMs })) {

@@ -2,9 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, expect, test } from "@jest/globals";
 import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
-import type { Failures } from "../bench/dead-node/requests.ts";
-import type { ConnectClient } from "../lab/network/spawned.ts";
-import { setAvoidDeadNodes, steeringReport } from "./avoid-dead-nodes.ts";
+import { type Failures, resumedAfterMs } from "../bench/dead-node/requests.ts";
+import { nodesWithRules, setAvoidDeadNodes, steeringReport, untilRulesAreGone } from "./avoid-dead-nodes.ts";
 import { berthNamespace, optionalManifestPath } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { untilNodeWatchesResume } from "./node-watches.ts";
@@ -23,10 +22,10 @@ beforeAll(async () => {
 }, 300_000);
 
 afterEach(async () => {
-  await Promise.all([steering.stopClients(), lab.heal()]);
+  await Promise.all([steering.clients.kill(), lab.heal()]);
   await berth.untilLeasesRenewed(Date.now());
   await berth.ready();
-  await steering.untilRulesAreGone();
+  await untilRulesAreGone(lab);
 }, 300_000);
 
 const speakerOn = async (node: string) => ({ node, namespace: berthNamespace, pod: await berth.speakerOn(node) });
@@ -36,32 +35,26 @@ function expectNoNewFailure(all: readonly Failures[]): void {
   expect(all.some(({ slow }) => slow > 0)).toBe(true);
 }
 
-/** From the fault until the first reply from another node's pod. */
-function resumedAfterMs({ results }: ConnectClient, faultMs: number): number {
-  const replies = results.filter(({ ok, node }) => ok && node !== "n3");
-  return Math.min(...replies.map(({ startMs, latencyMs }) => startMs + latencyMs)) - faultMs;
-}
-
 test("UDP flows resume, connections to the dead pod are reset, and those to a live pod are not", async () => {
   const open = (node: string, mode: "stream" | "udp") =>
-    Promise.all(steering.addresses.map((address) => steering.connectToPodOn(node, address, mode)));
+    Promise.all(steering.addresses.map((address) => steering.clients.connectToPodOn(node, address, mode)));
   const [udp, toDead, toLive] = await Promise.all([open("n3", "udp"), open("n3", "stream"), open("n1", "stream")]);
   const finishRequests = await steering.sendRequests();
   const fault = await steering.pull("n3");
   await sleep(SHORT_OUTAGE_MS);
 
-  expect(await steering.nodesWithRules()).toEqual(["n2"]);
+  expect(await nodesWithRules(lab)).toEqual(["n2"]);
   const metrics = await berth.speakerMetrics("n2");
   for (const address of steering.addresses)
     expect(metrics).toContain(`berth_speaker_address_steered{address="${address}",dead_node="n3"} 1`);
   const explanation = await berth.cli("c1", ["explain", "-n", tenant.ns, "svc/web"]);
   expect(explanation.stdout).toMatch(/steer.*n3/);
   expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
-  for (const flow of udp) expect(resumedAfterMs(flow, fault.beforeMs)).toBeLessThan(2_500);
+  for (const flow of udp) expect(resumedAfterMs(flow.results, "n3", fault.beforeMs)).toBeLessThan(2_500);
   for (const stream of toDead) {
     expect(stream.results.flatMap(({ error }) => error ?? [])).toEqual(["connection reset by peer"]);
-    expect(resumedAfterMs(stream, fault.beforeMs)).toBeGreaterThan(4_000);
-    expect(resumedAfterMs(stream, fault.beforeMs)).toBeLessThan(10_000);
+    expect(resumedAfterMs(stream.results, "n3", fault.beforeMs)).toBeGreaterThan(4_000);
+    expect(resumedAfterMs(stream.results, "n3", fault.beforeMs)).toBeLessThan(10_000);
   }
   for (const stream of toLive) expect(await stream.finish()).toMatchObject({ failed: 0, connections: 1 });
 });
@@ -76,7 +69,7 @@ test("a node that dies right after its speaker has shut down is avoided too", as
     const isReleased = async () => (await berth.speakerLease("n3"))?.instance === "";
     await lab.waitUntil("the Lease of n3 to be released", isReleased, { everyMs: 20 });
     await sleep(1_000);
-    expect(await steering.nodesWithRules()).toEqual([]);
+    expect(await nodesWithRules(lab)).toEqual([]);
     const fault = await steering.pull("n3");
     await sleep(5_000);
     expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));

@@ -1,7 +1,7 @@
 /** Services with the traffic policies Cluster and Local that select the same pods. */
 
 import { setAvoidDeadNodes } from "../../e2e/avoid-dead-nodes.ts";
-import { type Berth, MARK_PODS } from "../../e2e/berth.ts";
+import { type Berth, MARK_PODS, target } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
 import { moveAddress } from "../../e2e/move.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
@@ -9,7 +9,7 @@ import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../la
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
 import { berthProduct } from "../products.ts";
-import { BACKENDS, measureOutage, placePods, prepareAddresses } from "./outage.ts";
+import { BACKENDS, measureOutage, placePods } from "./outage.ts";
 import type { DeadNodeResult, DeadNodeRow } from "./rows.ts";
 
 const ns = "dead-node";
@@ -130,7 +130,7 @@ class DeadNodeFixture {
     if (this.#router !== undefined) await this.#untilRouted(this.#router, cluster, local);
     else await Promise.all(Object.values(addresses).map((address) => moveAddress(berth, address, holder)));
     const client = this.#router === undefined ? "c1" : "remote";
-    await prepareAddresses(berth, client, Object.values(addresses));
+    await Promise.all(Object.values(addresses).map((address) => berth.waitUntilReachable(client, target(address))));
     this.#areWatchesDown = downMs > WATCHES_SURVIVE_MS;
     const outage = { namespace: ns, victim, client, addresses, downMs };
     const watch = await PodWatch.start(lab);

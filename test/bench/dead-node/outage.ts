@@ -1,7 +1,7 @@
 /**
  * Disconnects a node that runs one of a Service's pods, and reconnects it. This works with any load balancer.
  *
- * A client sends 50 requests a second to each Service, on new connections, and waits 10 s for each, as a browser would.
+ * A client sends requests to each Service, on new connections (clients.ts).
  * The kernel's timeouts are the defaults. The lab's pods have no TIME_WAIT (test/lab/cluster/node-config.ts).
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,12 +10,11 @@ import { type Berth, target } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
+import { Clients } from "./clients.ts";
 import { countFailures, type Failures, type FaultTimes, successStreakMs } from "./requests.ts";
 
 /** The Deployment behind the Services. */
 export const BACKENDS = "backends";
-export const REQUESTS_PER_SECOND = 50;
-export const REQUEST_TIMEOUT_MS = 10_000;
 /** Longer than a request's timeout, so that the node's return rescues none of the first requests. */
 export const SHORT_OUTAGE_MS = 15_000;
 /** Kubernetes marks a Node as not ready after about 50 s. */
@@ -79,15 +78,14 @@ export async function measureOutage<Name extends string = never>(
   outage: Outage<Name>,
 ): Promise<OutageResult<Name>> {
   const { victim, client, addresses, downMs } = outage;
-  const options = { everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: REQUEST_TIMEOUT_MS };
-  const connect = (address: string) => lab.connect(client, target(address), options);
-  const named = new Map(Object.entries<string>(addresses).map(([name, address]) => [name, connect(address)]));
-  const clients = [...named.values()];
+  const clients = new Clients(lab);
+  const named = new Map(
+    Object.entries<string>(addresses).map(([name, address]) => [name, clients.connect(client, target(address))]),
+  );
   const cluster = named.get("cluster") as ConnectClient;
-  const stopClients = () => Promise.all(clients.map(({ process }) => process.stop("SIGTERM", 2 * REQUEST_TIMEOUT_MS)));
   try {
     await untilVictimServes(lab, outage, cluster);
-    await untilSucceeding(lab, clients, WARM_UP_MS);
+    await untilSucceeding(lab, [...named.values()], WARM_UP_MS);
     // Varies the phase of the probes and Lease renewals.
     await sleep(Math.random() * 1_000);
     const beforeMs = Date.now();
@@ -101,13 +99,13 @@ export async function measureOutage<Name extends string = never>(
       untilNodeReady(lab, victim),
     ]);
     await sleep(AFTER_RETURN_MS);
-    await stopClients();
+    await clients.stop();
     const times: FaultTimes = { beforeMs, afterMs, returnMs: reconnectedAt };
     const entries = [...named].map(([name, { results }]) => [name, countFailures(results, times)]);
     const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
     return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs };
   } finally {
-    await Promise.all([lab.plugCable(victim), stopClients()]);
+    await Promise.all([lab.plugCable(victim), clients.stop()]);
   }
 }
 
@@ -115,9 +113,4 @@ export async function measureOutage<Name extends string = never>(
 export async function placePods(berth: Berth, nodes: readonly string[], namespace: string): Promise<void> {
   await berth.apply(backend(BACKENDS, nodes.toSorted(), namespace, { cpu: "250m" }));
   await berth.rollout(BACKENDS, namespace);
-}
-
-/** Waits until the addresses work, and deletes the entries of lost SYNs, which an earlier run may have left. */
-export async function prepareAddresses(berth: Berth, client: string, addresses: readonly string[]): Promise<void> {
-  await Promise.all(addresses.map((address) => berth.waitUntilReachable(client, target(address))));
 }

@@ -57,3 +57,9 @@ export function successStreakMs(results: readonly ConnectResult[]): number {
   const starts = results.map(({ startMs }) => startMs).filter((startMs) => startMs > lastFailedMs);
   return starts.length === 0 ? 0 : Math.max(...starts) - Math.min(...starts);
 }
+
+/** From the fault until the first reply from a pod that is not on `deadNode`. Infinity if there was none. */
+export function resumedAfterMs(results: readonly ConnectResult[], deadNode: string, faultMs: number): number {
+  const replies = results.filter(({ ok, node }) => ok && node !== deadNode);
+  return Math.min(...replies.map(({ startMs, latencyMs }) => startMs + latencyMs)) - faultMs;
+}

@@ -1,5 +1,6 @@
 /** The rows of the fault matrix in which a node dies with one of a Service's pods. */
-import { REQUESTS_PER_SECOND, SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "./outage.ts";
+import { REQUESTS_PER_SECOND } from "./clients.ts";
+import { SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "./outage.ts";
 import type { Failures } from "./requests.ts";
 
 /** Upper limits, by the names of the figures in `missedLimits`. */

@@ -1,16 +1,9 @@
 /** What clients of a Service with policy Cluster see when a node dies with one of the Service's two pods. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { MARK_PODS } from "../../e2e/berth.ts";
+import { MARK_PODS, target } from "../../e2e/berth.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import { failureSamples } from "../dead-node/measure.ts";
-import {
-  BACKENDS,
-  measureOutage,
-  placePods,
-  prepareAddresses,
-  SHORT_OUTAGE_MS,
-  UNAIDED_OUTAGE_MS,
-} from "../dead-node/outage.ts";
+import { BACKENDS, measureOutage, placePods, SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "../dead-node/outage.ts";
 import type { Failures } from "../dead-node/requests.ts";
 import { type Measurement, runs } from "../figures.ts";
 import type { VersusFixture } from "./fixture.ts";
@@ -35,7 +28,7 @@ async function measureRow(
     const now = await announcingNode(fixture, cluster);
     if (now !== holder) throw new Error(`${cluster} moved from ${holder} to ${now} before the fault`);
     await lab.exec("c1", ["ip", "neighbour", "flush", "to", cluster]);
-    await prepareAddresses(berth, "c1", [cluster]);
+    await berth.waitUntilReachable("c1", target(cluster));
     const victim = dies === "holder" ? holder : other;
     const outage = { namespace, victim, client: "c1", addresses: { cluster }, downMs };
     all.push((await measureOutage(lab, outage)).failures.cluster);

@@ -1,0 +1,44 @@
+/** Clients that send 50 requests a second, and wait 10 s for each, as a browser would. */
+import { target } from "../../e2e/berth.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { ConnectClient } from "../../lab/network/spawned.ts";
+
+export const REQUESTS_PER_SECOND = 50;
+export const REQUEST_TIMEOUT_MS = 10_000;
+
+export class Clients {
+  readonly #lab: Lab;
+  readonly #started: ConnectClient[] = [];
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+  }
+
+  connect(host: string, where: string, mode: "http" | "stream" | "udp" = "http"): ConnectClient {
+    const options = { mode, everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: REQUEST_TIMEOUT_MS };
+    const client = this.#lab.connect(host, where, options);
+    this.#started.push(client);
+    return client;
+  }
+
+  /** Opens connections or UDP flows from c1 to port 9000 of the address, until one reaches the pod on `node`. */
+  connectToPodOn(node: string, address: string, mode: "stream" | "udp"): Promise<ConnectClient> {
+    const attempt = async () => {
+      const client = this.connect("c1", target(address, 9000), mode);
+      await client.untilOk(1);
+      if (client.results.some((result) => result.node === node)) return client;
+      await this.stop([client]);
+      return undefined;
+    };
+    return this.#lab.waitFor(`a flow to the pod on ${node}`, attempt, { timeoutMs: 60_000, everyMs: 1 });
+  }
+
+  /** Lets the requests in flight end. */
+  async stop(clients: readonly ConnectClient[] = this.#started): Promise<void> {
+    await Promise.all(clients.map(({ process }) => process.stop("SIGTERM", 2 * REQUEST_TIMEOUT_MS)));
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.#started.splice(0).map(({ process }) => process.stop("SIGKILL")));
+  }
+}
