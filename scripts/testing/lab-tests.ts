@@ -82,6 +82,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** Pools that overlap addresses which the cluster or its network uses. */
   "safe-pools": 90,
   steering: 220,
+  "steering-live-pods": 560,
   ui: 90,
   uninstall: 130,
   /** Includes the time to build the image of the latest Berth release, which the test updates from. */
@@ -124,6 +125,9 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/dead-node/marked/controller": 50,
   "matrix/dead-node/marked/holder": 50,
   "matrix/dead-node/marked/other": 50,
+  "matrix/dead-node/return/5s": 60,
+  "matrix/dead-node/return/reboot": 100,
+  "matrix/dead-node/steered/after-shutdown": 80,
   "matrix/dead-node/steered/holder": 70,
   "matrix/dead-node/steered/other": 70,
   "matrix/drain": 30,
@@ -157,6 +161,7 @@ export const RELEASE_TESTS = [
   "migration-bgp",
   "flannel/smoke",
   "flannel/matrix/cable",
+  "flannel/matrix/dead-node/steered/holder",
   "cilium/cilium",
   "cilium/matrix/cable",
   "cilium/matrix/dead-node/marked/holder",

@@ -3,7 +3,6 @@
  */
 
 import type { PodObject } from "../e2e/api-objects.ts";
-import { setAvoidDeadNodes } from "../e2e/avoid-dead-nodes.ts";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { bgpPeer, pool } from "../e2e/manifests.ts";
 import { installMetallb, metallbNamespace, metallbObject } from "../e2e/metallb.ts";
@@ -36,10 +35,6 @@ export interface Product {
   bgpPeer(name: string, address: string, spec: object): object;
   /** Turns on the product's setting for keeping connections across a move, if it has one. */
   keepConnections?(berth: Berth): Promise<void>;
-  /** Changes the product's setting for marking a dead node's pods as not ready, if it has one. */
-  setMarkPods?(berth: Berth, on: boolean): Promise<void>;
-  /** Changes the product's setting for steering around a dead node's pods, if it has one. */
-  setAvoidDeadNodes?(berth: Berth, on: boolean): Promise<void>;
 }
 
 export async function podsOf(
@@ -71,12 +66,6 @@ export const berthProduct: Product = {
   bgpPeer: (name, address, spec) =>
     bgpPeer(name, { asn: ROUTER_ASN, localASN: NODE_ASN, addresses: [address], ...spec }),
   keepConnections: (berth) => berth.enableNftables(),
-  setAvoidDeadNodes,
-  async setMarkPods(berth, on) {
-    // One replica must survive the node's failure.
-    await berth.controllerNodes();
-    await berth.setMarkPods(on);
-  },
 };
 
 function metallbPool({ name, addresses, autoAssign, isBgp, interfaces }: PoolSpec): readonly object[] {

@@ -3,15 +3,20 @@ import { readSteeringReport, type SteeringReport } from "../../lib/model/steerin
 import type { Lab } from "../lab/lab.ts";
 import { type Berth, berthNamespace, optionalManifestPath } from "./berth.ts";
 
+const daemonSet = ["-n", berthNamespace, "daemonset", "berth-speaker"];
+const permissions = optionalManifestPath("avoid-dead-nodes");
+
+/** Waits only for the rollout, since the setting does not work on every data plane. */
+export async function turnOnAvoidDeadNodes(berth: Berth): Promise<void> {
+  await berth.kubectl("apply", "-f", permissions);
+  await berth.kubectl("patch", ...daemonSet, "--patch-file", optionalManifestPath("avoid-dead-nodes-patch"));
+  await berth.ready();
+}
+
 /** Turns the setting on or off as the manual says, and waits until that has taken effect on every node. */
 export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void> {
-  const daemonSet = ["-n", berthNamespace, "daemonset", "berth-speaker"];
-  const permissions = optionalManifestPath("avoid-dead-nodes");
-  if (on) {
-    await berth.kubectl("apply", "-f", permissions);
-    await berth.kubectl("patch", ...daemonSet, "--patch-file", optionalManifestPath("avoid-dead-nodes-patch"));
-    await berth.ready();
-  } else if ((await berth.kubectl("get", ...daemonSet, "-o", "jsonpath={.spec}")).includes("BERTH_AVOID_DEAD_NODES")) {
+  if (on) await turnOnAvoidDeadNodes(berth);
+  else if ((await berth.kubectl("get", ...daemonSet, "-o", "jsonpath={.spec}")).includes("BERTH_AVOID_DEAD_NODES")) {
     await berth.setSpeakerEnv("BERTH_AVOID_DEAD_NODES-");
     await berth.kubectl("delete", "--ignore-not-found", "-f", permissions);
   }

@@ -7,6 +7,7 @@ import { readNftablesReport } from "../../lib/model/nftables-report.ts";
 import { AGENT_NOT_READY_TAINT } from "../../lib/model/node.ts";
 import { CliRunner } from "../cli/program.ts";
 import { renderCiliumChart, untilForwarding } from "../lab/addons/cilium.ts";
+import { nodesWithRules, setAvoidDeadNodes, turnOnAvoidDeadNodes } from "./avoid-dead-nodes.ts";
 import { berthNamespace, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool, pool } from "./manifests.ts";
@@ -108,6 +109,38 @@ test("keepConnections is not reported as working, although the agent serves kube
   } finally {
     await berth.kubectl("-n", berthNamespace, "rollout", "undo", "daemonset/berth-speaker");
     await berth.ready();
+  }
+}, 400_000);
+
+test("avoidDeadNodes writes no rules and says why, and a pulled cable costs no more than without it", async () => {
+  const app = "replicated";
+  await tenant.deploy(
+    app,
+    lab.nodes.map(({ name }) => name),
+  );
+  // With kube-proxy, the first would be steered. The second shows the failover of the address alone.
+  await berth.apply(tenant.serviceManifest("steerable", undefined, { app }));
+  await berth.apply(tenant.serviceManifest(app, undefined, { app, policy: "Local" }));
+  const address = await tenant.address(app);
+  try {
+    await turnOnAvoidDeadNodes(berth);
+    await untilDoctorReports(/avoidDeadNodes does not work.*Cilium/);
+    await berth.expectReachable(address);
+    const holder = await berth.holder(address);
+    const client = lab.connect("c1", target(address));
+    await client.untilOk(200);
+    await lab.pullCable(holder);
+    await berth.holder(address, (node) => node !== holder);
+    await client.untilOk(200);
+    expect(await nodesWithRules(lab)).toEqual([]);
+    const { longestGapMs } = await client.finish();
+    console.log(`the outage with avoidDeadNodes was ${Math.round(longestGapMs)} ms`);
+    // The bound of the fault matrix's row "cable".
+    expect(longestGapMs).toBeLessThan(3_000);
+  } finally {
+    await lab.heal();
+    await setAvoidDeadNodes(berth, false);
+    await berth.install();
   }
 }, 400_000);
 

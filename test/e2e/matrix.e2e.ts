@@ -15,17 +15,18 @@ import { MASS, rows } from "../bench/matrix/rows.ts";
 import { runRow } from "../bench/matrix/run.ts";
 import { useBerth } from "./fixture.ts";
 
+const { lab, berth } = useBerth();
+
 const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
-/** The other rows need a lab whose nodes are the servers. */
-const agentRows = deadNodeRows.filter(({ servers }) => servers === 0);
-const allNames = [...rows.map(({ name }) => name), MASS, ...agentRows.map(({ name }) => name)];
+const rowsOfThisLab = deadNodeRows.filter(
+  ({ nodes, servers }) => nodes === lab.nodes.length && servers === lab.servers.length,
+);
+const allNames = [...rows.map(({ name }) => name), MASS, ...rowsOfThisLab.map(({ name }) => name)];
 const wanted = requestedRows === "" ? allNames : requestedRows.split(",");
-const wantedDeadNode = agentRows.filter(({ name }) => wanted.includes(name));
+const wantedDeadNode = rowsOfThisLab.filter(({ name }) => wanted.includes(name));
 const wantedOthers = wanted.filter((name) => !wantedDeadNode.some((row) => row.name === name));
 
 const MASS_GENEROUS_MS = 6_000;
-
-const { lab, berth } = useBerth();
 
 function describeMatrix(): void {
   const fixture = new MatrixFixture(berth);

@@ -9,7 +9,7 @@ export function metallbObject(kind: string, name: string, spec: object): object 
   return { apiVersion, kind, metadata: { name, namespace: metallbNamespace }, spec };
 }
 
-/** Returns once MetalLB runs and has accepted the configuration. Berth must not be installed. */
+/** Returns once MetalLB runs and has accepted the configuration. Berth must not manage its Services. */
 export async function installMetallb(berth: Berth, metallb: Metallb, configuration: readonly object[]): Promise<void> {
   const { lab } = berth;
   for (const image of metallb.images) await lab.loadImage(image);

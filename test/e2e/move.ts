@@ -12,3 +12,13 @@ export async function moveAddress(berth: Berth, address: string, node: string): 
   };
   await berth.lab.waitFor(`${address} to move to ${node}`, request, { timeoutMs: 90_000, everyMs: 200 });
 }
+
+/** Waits until exactly one node replies for the address, and returns its name. This needs no API server. */
+export function announcingNode(berth: Berth, address: string): Promise<string> {
+  const { lab } = berth;
+  const probe = async () => {
+    const macs = await berth.replyingMacs(address, "c2", 1);
+    return macs.length === 1 ? lab.nodes.find(({ mac }) => mac === macs[0])?.name : undefined;
+  };
+  return lab.waitFor(`one node to announce ${address}`, probe, { timeoutMs: 90_000 });
+}

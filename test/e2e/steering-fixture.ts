@@ -13,9 +13,9 @@ export class SteeringFixture {
   readonly clients: Clients;
   readonly #fixture: TenantFixture;
 
-  constructor(fixture: TenantFixture) {
+  constructor(fixture: TenantFixture, requestTimeoutMs?: number) {
     this.#fixture = fixture;
-    this.clients = new Clients(fixture.lab);
+    this.clients = new Clients(fixture.lab, requestTimeoutMs);
     fixture.onCleanUp(() => this.clients.kill());
   }
 

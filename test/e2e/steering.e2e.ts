@@ -1,6 +1,7 @@
 /** With avoidDeadNodes, n3 dies with one of the pods while n2 holds the addresses. The tests run in order. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, expect, test } from "@jest/globals";
+import { shutDownSpeaker } from "../bench/dead-node/faults.ts";
 import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
 import { type Failures, resumedAfterMs } from "../bench/dead-node/requests.ts";
 import { nodesWithRules, setAvoidDeadNodes, steeringReport, untilRulesAreGone } from "./avoid-dead-nodes.ts";
@@ -61,13 +62,9 @@ test("UDP flows resume, connections to the dead pod are reset, and those to a li
 
 test("a node that dies right after its speaker has shut down is avoided too", async () => {
   const finishRequests = await steering.sendRequests();
-  // Without its kubelet, the speaker is not started again and the pods stay ready.
-  const speaker = await speakerOn("n3");
-  await lab.stopProgram("kubelet-n3");
+  const { beforePull, afterPlug } = shutDownSpeaker(berth, "n3");
   try {
-    await lab.kill(speaker, "SIGTERM");
-    const isReleased = async () => (await berth.speakerLease("n3"))?.instance === "";
-    await lab.waitUntil("the Lease of n3 to be released", isReleased, { everyMs: 20 });
+    await beforePull?.();
     await sleep(1_000);
     expect(await nodesWithRules(lab)).toEqual([]);
     const fault = await steering.pull("n3");
@@ -75,7 +72,7 @@ test("a node that dies right after its speaker has shut down is avoided too", as
     expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
   } finally {
     await lab.plugCable("n3");
-    lab.startProgram("kubelet-n3");
+    await afterPlug?.();
   }
 });
 

@@ -6,6 +6,7 @@ import { apiGet } from "./cluster/api-probe.ts";
 import {
   type ContainerRef,
   freezeContainers,
+  killAllContainers,
   killContainers,
   processesOf,
   thawContainers,
@@ -289,6 +290,12 @@ export class Lab {
    */
   killNodePrograms(name: string): Promise<void> {
     return killNodePrograms(this.node(name).name);
+  }
+  /** Also kills its containers, and clears its nftables rules and conntrack entries, as a loss of power would. */
+  async wipeNode(name: string): Promise<void> {
+    await this.killNodePrograms(name);
+    killAllContainers(this.#state.cgroups.recordRoot, name);
+    await runOrThrow(inNamespace(this.namespaceOf(name), ["sh", "-c", "nft flush ruleset && conntrack -F"]));
   }
   /** Restarts a node's daemons, each once its dependencies are up. */
   restartNodePrograms(name: string): Promise<void> {

@@ -43,13 +43,17 @@ describe("the lab scenarios", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
       ...files.filter((name) => !["matrix", "cilium", "only-server"].includes(name)),
-      ...[...[...rows, ...deadNodeRows.filter(({ servers }) => servers === 0)].map(({ name }) => name), MASS].map(
-        (name) => `matrix/${name}`,
-      ),
+      ...[
+        ...[...rows, ...deadNodeRows.filter(({ nodes, servers }) => nodes === 3 && servers === 0)].map(
+          ({ name }) => name,
+        ),
+        MASS,
+      ].map((name) => `matrix/${name}`),
       "iptables/smoke",
       "one-server/only-server",
       "flannel/smoke",
       "flannel/matrix/cable",
+      "flannel/matrix/dead-node/steered/holder",
       ...["cilium", "matrix/cable", "matrix/dead-node/marked/holder"].map((name) => `cilium/${name}`),
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/smoke`]),
     ];

@@ -4,18 +4,20 @@ import type { Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
 
 export const REQUESTS_PER_SECOND = 50;
-export const REQUEST_TIMEOUT_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
 export class Clients {
   readonly #lab: Lab;
+  readonly #timeoutMs: number;
   readonly #started: ConnectClient[] = [];
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, timeoutMs = REQUEST_TIMEOUT_MS) {
     this.#lab = lab;
+    this.#timeoutMs = timeoutMs;
   }
 
   connect(host: string, where: string, mode: "http" | "stream" | "udp" = "http"): ConnectClient {
-    const options = { mode, everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: REQUEST_TIMEOUT_MS };
+    const options = { mode, everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: this.#timeoutMs };
     const client = this.#lab.connect(host, where, options);
     this.#started.push(client);
     return client;

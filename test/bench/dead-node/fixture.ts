@@ -1,6 +1,6 @@
 /** Services with the traffic policies Cluster and Local that select the same pods. */
 
-import { setAvoidDeadNodes } from "../../e2e/avoid-dead-nodes.ts";
+import { setAvoidDeadNodes, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
 import { type Berth, MARK_PODS, target } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
 import { moveAddress } from "../../e2e/move.ts";
@@ -9,7 +9,7 @@ import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../la
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
 import { berthProduct } from "../products.ts";
-import { BACKENDS, measureOutage, placePods } from "./outage.ts";
+import { BACKENDS, findEtcdLeader, measureOutage, placePods, SHORT_OUTAGE_MS } from "./outage.ts";
 import type { DeadNodeResult, DeadNodeRow } from "./rows.ts";
 
 const ns = "dead-node";
@@ -77,28 +77,16 @@ class DeadNodeFixture {
     this.#areWatchesDown = false;
   }
 
-  /** The server that leads etcd. */
-  async #findLeader(): Promise<string> {
-    const { lab } = this.#berth;
-    const probe = async () => {
-      for (const { name } of lab.servers) {
-        const { stdout } = await lab.exec(name, [lab.toolsPath, "get", "http://127.0.0.1:2379/metrics"]);
-        if (stdout.includes("\netcd_server_is_leader 1")) return name;
-      }
-      return undefined;
-    };
-    return lab.waitFor("etcd to have a leader", probe, WAIT);
-  }
-
   /** The pods follow the controllers, which is quicker than placing those. */
   async #chooseNodes(): Promise<readonly [victim: string, ...survivors: string[]]> {
+    const names = this.#berth.lab.nodes.map(({ name }) => name);
+    const withPodsEverywhere = (victim: string) => [victim, ...names.filter((name) => name !== victim)] as const;
     const [active, standby] = await this.#berth.controllerNodes();
-    if (this.#row.servers > 0) {
-      const leader = await this.#findLeader();
-      return [leader, ...this.#berth.lab.nodes.map(({ name }) => name).filter((name) => name !== leader)];
-    }
+    if (this.#row.servers > 0) return withPodsEverywhere(await findEtcdLeader(this.#berth.lab));
+    // The nodes take turns, because the holder, n1, probes only some of them itself.
+    if (this.#row.nodes > 3) return withPodsEverywhere(`n${2 + (this.#runs % (names.length - 1))}`);
     if (this.#row.victim === "controller") return [active, standby];
-    const third = this.#berth.lab.nodes.find(({ name }) => name !== active && name !== standby)?.name ?? "";
+    const third = names.find((name) => name !== active && name !== standby) ?? "";
     // The nodes take turns, because a speaker delays reconnecting if its BGP session fails repeatedly.
     return this.#row.victim === "bgp" && this.#runs % 2 === 1 ? [standby, third] : [third, standby];
   }
@@ -116,10 +104,11 @@ class DeadNodeFixture {
   async run(downMs: number): Promise<DeadNodeResult> {
     const berth = this.#berth;
     const { lab } = berth;
+    await berth.ready();
     await berth.untilLeasesRenewed(this.#reconnectedAt + RELIST_MS);
     await this.#untilWatchesResume();
     const [victim, ...survivors] = await this.#chooseNodes();
-    await placePods(berth, [victim, ...survivors], ns);
+    await Promise.all([placePods(berth, [victim, ...survivors], ns), berth.refreshSpeaker(victim)]);
     const [cluster, local] = await Promise.all([berth.address("cluster", ns), berth.address("local", ns)]);
     const addresses = {
       cluster,
@@ -132,9 +121,14 @@ class DeadNodeFixture {
     const client = this.#router === undefined ? "c1" : "remote";
     await Promise.all(Object.values(addresses).map((address) => berth.waitUntilReachable(client, target(address))));
     this.#areWatchesDown = downMs > WATCHES_SURVIVE_MS;
-    const outage = { namespace: ns, victim, client, addresses, downMs };
+    const { setting, fault } = this.#row;
+    // A node that returns sooner keeps its connections.
+    const hasFlows = setting === "steered" && downMs >= SHORT_OUTAGE_MS;
+    const flowsTo = hasFlows ? [cluster, addresses.ipv6 ?? ""] : [];
+    const outage = { namespace: ns, victim, client, addresses, downMs, flowsTo, fault: fault?.(berth, victim) };
     const watch = await PodWatch.start(lab);
     const { reconnectedAt, ...figures } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
+    await untilRulesAreGone(lab);
     this.#reconnectedAt = reconnectedAt;
     this.#runs += 1;
     return { ...figures, ...reviewMarks(watch.changes, { node: victim, reconnectedAt }) };

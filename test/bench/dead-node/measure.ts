@@ -1,21 +1,22 @@
 /**
  * `dead-node/…`: how many requests fail while a node is dead, for the Service with policy Cluster. Each row also prints
- * that for its other Services, and the time from the node's return until its pod serves again. The last run of a row
- * lasts 150 s, to show failures that come late or never end.
+ * that for its other Services, and the time from the node's return until its pod serves again. With avoidDeadNodes, it
+ * prints when a UDP flow and a TCP connection to the dead pod got a reply from another, and the rules must be gone after
+ * the return. The last run of a row lasts 150 s, except under `return/`.
  *
  * Some runs fail for a second longer although the pod is marked on time. The likely cause is kube-proxy, which updates its
  * rules at most once a second.
  */
 import type { Berth } from "../../e2e/berth.ts";
 import { formatFigure, type Measurement, medianOf, runs } from "../figures.ts";
-import { inSharedLab } from "../fixture.ts";
+import { inNewLab, inSharedLab } from "../fixture.ts";
 import { cleanUpDeadNodeRows, runDeadNodeRow } from "./fixture.ts";
+import { MANY_SERVICES, measureManyServices } from "./many-services.ts";
+import { LONG_OUTAGE_MS } from "./outage.ts";
 import type { Failures } from "./requests.ts";
 import { type DeadNodeResult, type DeadNodeRow, deadNodeRows, formatResult, missedLimits } from "./rows.ts";
 
-export const deadNodeNames: readonly string[] = deadNodeRows.map(({ name }) => name);
-
-const LONG_RUN_MS = 150_000;
+export const deadNodeNames: readonly string[] = [...deadNodeRows.map(({ name }) => name), MANY_SERVICES];
 
 /** The samples are the failed requests of each run. `failedAfterReturn` is the sum over all runs. */
 export function failureSamples(all: readonly Failures[]): Required<Measurement> {
@@ -34,7 +35,10 @@ export function failureSamples(all: readonly Failures[]): Required<Measurement> 
 
 async function measureRow(berth: Berth, row: DeadNodeRow): Promise<void> {
   const { name, goal, within, downMs } = row;
-  const outagesMs = [...Array<number>(runs(row.runs) - 1).fill(downMs), Math.max(downMs, LONG_RUN_MS)];
+  const outagesMs = [
+    ...Array<number>(runs(row.runs) - 1).fill(downMs),
+    Math.max(downMs, row.hasLongRun ? LONG_OUTAGE_MS : 0),
+  ];
   const results: DeadNodeResult[] = [];
   let broken = 0;
   for await (const result of runDeadNodeRow(berth, row, outagesMs)) {
@@ -51,17 +55,21 @@ async function measureRow(berth: Berth, row: DeadNodeRow): Promise<void> {
     const all = results.flatMap(({ failures }) => failures[other] ?? []);
     if (all.length > 0) console.log(formatFigure({ name: `${name}/${other}`, unit: "failed", ...failureSamples(all) }));
   }
-  console.log(formatFigure({ name: `${name}/return`, unit: "ms", samples: results.map(({ returnMs }) => returnMs) }));
+  for (const time of ["return", "udp", "reset"] as const) {
+    const samples = results.map((result) => result[`${time}Ms`]);
+    if (samples.some((ms) => ms > 0)) console.log(formatFigure({ name: `${name}/${time}`, unit: "ms", samples }));
+  }
 }
 
 export async function measureDeadNodeRows(chosen: ReadonlySet<string>): Promise<void> {
   const chosenRows = deadNodeRows.filter(({ name }) => chosen.has(name));
-  for (const [servers, rows] of Map.groupBy(chosenRows, (row) => row.servers)) {
+  for (const rows of Map.groupBy(chosenRows, ({ nodes, servers }) => `${nodes} ${servers}`).values()) {
     const measure = async (berth: Berth): Promise<void> => {
       await berth.install();
       for (const row of rows) await measureRow(berth, row);
       await cleanUpDeadNodeRows(berth);
     };
-    await inSharedLab(measure, servers);
+    await inSharedLab(measure, rows[0]);
   }
+  if (chosen.has(MANY_SERVICES)) await inNewLab(measureManyServices);
 }

@@ -11,12 +11,15 @@ import { backend } from "../../e2e/manifests.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
 import { Clients } from "./clients.ts";
-import { countFailures, type Failures, type FaultTimes, successStreakMs } from "./requests.ts";
+import type { NodeFault } from "./faults.ts";
+import { countFailures, type Failures, type FaultTimes, resumedAfterMs, successStreakMs } from "./requests.ts";
 
 /** The Deployment behind the Services. */
 export const BACKENDS = "backends";
 /** Longer than a request's timeout, so that the node's return rescues none of the first requests. */
 export const SHORT_OUTAGE_MS = 15_000;
+/** Shows failures that come late or never end. */
+export const LONG_OUTAGE_MS = 150_000;
 /** Kubernetes marks a Node as not ready after about 50 s. */
 export const UNAIDED_OUTAGE_MS = 90_000;
 /** Lets the failure detectors start to probe a new holder. */
@@ -33,6 +36,9 @@ interface Outage<Name extends string> {
   readonly addresses: Readonly<Record<Name | "cluster", string>>;
   /** How long the node stays disconnected. */
   readonly downMs: number;
+  readonly fault?: NodeFault | undefined;
+  /** The addresses through which a UDP flow and a TCP connection to the victim's pod are open. */
+  readonly flowsTo?: readonly string[];
 }
 
 interface OutageResult<Name extends string> {
@@ -43,6 +49,9 @@ interface OutageResult<Name extends string> {
   readonly returnMs: number;
   /** From then until the Node was Ready. After a short outage it still is. */
   readonly nodeReadyMs: number;
+  /** From the fault until the last UDP flow, and the last TCP connection, had a reply from another pod; or 0. */
+  readonly udpMs: number;
+  readonly resetMs: number;
 }
 
 function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: number): Promise<true> {
@@ -73,11 +82,27 @@ async function untilNodeReady(lab: Lab, node: string): Promise<number> {
   return Date.now();
 }
 
+async function disconnect(lab: Lab, { victim, downMs, fault = {} }: Outage<never>): Promise<FaultTimes> {
+  try {
+    await fault.beforePull?.();
+    // Varies the phase of the probes and Lease renewals.
+    await sleep(Math.random() * 1_000);
+    const beforeMs = Date.now();
+    await lab.pullCable(victim);
+    const afterMs = Date.now();
+    await Promise.all([sleep(downMs), fault.afterPull?.()]);
+    return { beforeMs, afterMs, returnMs: Date.now() };
+  } finally {
+    await lab.plugCable(victim);
+    await fault.afterPlug?.();
+  }
+}
+
 export async function measureOutage<Name extends string = never>(
   lab: Lab,
   outage: Outage<Name>,
 ): Promise<OutageResult<Name>> {
-  const { victim, client, addresses, downMs } = outage;
+  const { victim, client, addresses, flowsTo = [] } = outage;
   const clients = new Clients(lab);
   const named = new Map(
     Object.entries<string>(addresses).map(([name, address]) => [name, clients.connect(client, target(address))]),
@@ -86,26 +111,24 @@ export async function measureOutage<Name extends string = never>(
   try {
     await untilVictimServes(lab, outage, cluster);
     await untilSucceeding(lab, [...named.values()], WARM_UP_MS);
-    // Varies the phase of the probes and Lease renewals.
-    await sleep(Math.random() * 1_000);
-    const beforeMs = Date.now();
-    await lab.pullCable(victim);
-    const afterMs = Date.now();
-    await sleep(downMs);
-    const reconnectedAt = Date.now();
-    await lab.plugCable(victim);
+    const open = (mode: "udp" | "stream") => Promise.all(flowsTo.map((to) => clients.connectToPodOn(victim, to, mode)));
+    const [udp, streams] = await Promise.all([open("udp"), open("stream")]);
+    const times = await disconnect(lab, outage);
+    const reconnectedAt = times.returnMs;
     const [servedAt, readyAt] = await Promise.all([
       untilVictimServes(lab, outage, cluster),
       untilNodeReady(lab, victim),
     ]);
     await sleep(AFTER_RETURN_MS);
     await clients.stop();
-    const times: FaultTimes = { beforeMs, afterMs, returnMs: reconnectedAt };
     const entries = [...named].map(([name, { results }]) => [name, countFailures(results, times)]);
     const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
-    return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs };
+    const [udpMs = 0, resetMs = 0] = [udp, streams].map((flows) =>
+      Math.max(0, ...flows.map(({ results }) => resumedAfterMs(results, victim, times.beforeMs))),
+    );
+    return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs, udpMs, resetMs };
   } finally {
-    await Promise.all([lab.plugCable(victim), clients.stop()]);
+    await clients.stop();
   }
 }
 
@@ -113,4 +136,15 @@ export async function measureOutage<Name extends string = never>(
 export async function placePods(berth: Berth, nodes: readonly string[], namespace: string): Promise<void> {
   await berth.apply(backend(BACKENDS, nodes.toSorted(), namespace, { cpu: "250m" }));
   await berth.rollout(BACKENDS, namespace);
+}
+
+export function findEtcdLeader(lab: Lab): Promise<string> {
+  const probe = async () => {
+    for (const { name } of lab.servers) {
+      const { stdout } = await lab.exec(name, [lab.toolsPath, "get", "http://127.0.0.1:2379/metrics"]);
+      if (stdout.includes("\netcd_server_is_leader 1")) return name;
+    }
+    return undefined;
+  };
+  return lab.waitFor("etcd to have a leader", probe, WAIT);
 }

@@ -21,6 +21,8 @@ const good = {
   failures: { cluster: until(2_000), local: until(300) },
   returnMs: 20_000,
   nodeReadyMs: 0,
+  udpMs: 0,
+  resetMs: 0,
   marks: 1,
   wrongMarks: [],
 };
@@ -47,6 +49,8 @@ test.each<[string, Partial<DeadNodeResult>, readonly string[]]>([
   ["steered/only-server", steered({ failed: 2, failedInFlight: 1 }), ["failedNew is 1, expected at most 0"]],
   ["steered/other", steered({ slowestMs: 3_501 }), ["slowestMs is 3501, expected at most 3500"]],
   ["steered/other", steered({ failedAfterReturn: 1 }), ["failedAfterReturn is 1, expected at most 0"]],
+  ["steered/other", { ...steered({}), udpMs: 2_501, resetMs: 10_000 }, ["udpMs is 2501, expected at most 2500"]],
+  ["return/reboot", { ...steered({}), resetMs: 10_001 }, ["resetMs is 10001, expected at most 10000"]],
   ["marked/only-server", { marks: 0 }, []],
   ["default/holder", {}, ["1 pods were marked"]],
 ])("%s: checks %j against the goals", (name, result, missed) => {

@@ -1,14 +1,13 @@
 /** The rows of the fault matrix in which a node dies with one of a Service's pods. */
+import type { Berth } from "../../e2e/berth.ts";
 import { REQUESTS_PER_SECOND } from "./clients.ts";
+import { type NodeFault, reboot, shutDownSpeaker } from "./faults.ts";
 import { SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "./outage.ts";
 import type { Failures } from "./requests.ts";
 
 /** Upper limits, by the names of the figures in `missedLimits`. */
-type Limits = Readonly<
-  Partial<
-    Record<"clusterMs" | "localMs" | "failed" | "failedNew" | "slowestMs" | "failedAfterReturn" | "returnMs", number>
-  >
->;
+type Limits = Readonly<Partial<Record<Duration | "failed" | "failedNew" | "failedAfterReturn", number>>>;
+type Duration = "clusterMs" | "localMs" | "slowestMs" | "returnMs" | "udpMs" | "resetMs";
 
 export interface DeadNodeRow {
   readonly name: string;
@@ -27,7 +26,12 @@ export interface DeadNodeRow {
   /** "marked" has markPodsNotReady, and "steered" has avoidDeadNodes. */
   readonly setting: "default" | "marked" | "steered";
   readonly servers: 0 | 1 | 3;
+  /** With more than three, each has a pod. */
+  readonly nodes: number;
+  readonly fault?: (berth: Berth, node: string) => NodeFault;
   readonly downMs: number;
+  /** Whether the benchmark's last run lasts at least 150 s. */
+  readonly hasLongRun: boolean;
   readonly runs: number;
   /** The limits that must hold on a loaded machine. */
   readonly within: Limits;
@@ -40,6 +44,8 @@ export interface DeadNodeResult {
   readonly failures: Readonly<Record<"cluster" | "local", Failures> & { ipv6?: Failures }>;
   readonly returnMs: number;
   readonly nodeReadyMs: number;
+  readonly udpMs: number;
+  readonly resetMs: number;
   /** How often the controller marked a pod as not ready. */
   readonly marks: number;
   readonly wrongMarks: readonly string[];
@@ -55,7 +61,7 @@ const FAILED_IN_LONG_RUN = 3_000;
 
 function rowFor(setting: DeadNodeRow["setting"], victim: Victim) {
   const servers = victim === "only-server" ? 1 : victim === "leader-of-three" ? 3 : 0;
-  return { name: `dead-node/${setting}/${victim}`, victim, setting, servers } as const;
+  return { name: `dead-node/${setting}/${victim}`, victim, setting, servers, nodes: 3, hasLongRun: true } as const;
 }
 
 /** A router rehashes when a next hop returns, which can reset the request that is in flight at that moment. */
@@ -99,7 +105,12 @@ function withoutControlPlane(setting: "default" | "marked", victim: Victim): Dea
 
 function steered(victim: Victim): DeadNodeRow {
   const within = { failedNew: 0, failedAfterReturn: 0 };
-  return { ...rowFor("steered", victim), downMs: SHORT_OUTAGE_MS, runs: 10, within, goal: { slowestMs: 3_500 } };
+  const goal = { slowestMs: 3_500, udpMs: 2_500, resetMs: 10_000 };
+  return { ...rowFor("steered", victim), downMs: SHORT_OUTAGE_MS, runs: 10, within, goal };
+}
+
+function returning(name: string, victim: Victim, outage: Pick<DeadNodeRow, "downMs" | "fault">): DeadNodeRow {
+  return { ...steered(victim), ...outage, name: `dead-node/return/${name}`, runs: 3, hasLongRun: false };
 }
 
 const longOutage = { downMs: 300_000, runs: 1 };
@@ -110,12 +121,17 @@ export const deadNodeRows: readonly DeadNodeRow[] = [
   ...AGENTS.map((victim) => unaided(victim)),
   { ...unaided("holder", FAILED_IN_LONG_RUN), ...longOutage, name: "dead-node/5m/default" },
   ...(["holder", "other", ...SERVERS] as const).map(steered),
+  { ...steered("other"), name: "dead-node/steered/six-nodes", nodes: 6 },
+  { ...steered("other"), name: "dead-node/steered/after-shutdown", fault: shutDownSpeaker },
+  returning("5s", "holder", { downMs: 5_000 }),
+  returning("reboot", "holder", { downMs: SHORT_OUTAGE_MS, fault: reboot }),
+  returning("5m", "only-server", longOutage),
   ...SERVERS.flatMap((victim) => [withoutControlPlane("default", victim), withoutControlPlane("marked", victim)]),
 ];
 
 /** Returns a message for each limit that the run exceeded, and for wrong or missing marks. */
 export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeResult): readonly string[] {
-  const { failures, returnMs, nodeReadyMs, marks, wrongMarks } = result;
+  const { failures, returnMs, nodeReadyMs, udpMs, resetMs, marks, wrongMarks } = result;
   const worst = (figure: (one: Failures) => number): number => Math.max(...Object.values(failures).map(figure));
   const figures: Required<Limits> = {
     clusterMs: failures.cluster.outageMs,
@@ -126,6 +142,8 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
     failedAfterReturn: worst(({ failedAfterReturn }) => failedAfterReturn),
     // A pod cannot stay ready on a NotReady Node, whose kubelet first waits out a random back-off of up to a minute.
     returnMs: returnMs - nodeReadyMs,
+    udpMs,
+    resetMs,
   };
   const exceeded = (Object.entries(figures) as [keyof Limits, number][])
     .filter(([name, figure]) => figure > (limits[name] ?? Number.POSITIVE_INFINITY))
@@ -139,12 +157,13 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
   ];
 }
 
-export function formatResult({ failures, returnMs, nodeReadyMs, marks }: DeadNodeResult): string {
+export function formatResult({ failures, returnMs, nodeReadyMs, udpMs, resetMs, marks }: DeadNodeResult): string {
   const services = Object.entries(failures).map(([name, one]) => {
     const [outageMs, lastMs, slowestMs] = [one.outageMs, one.lastFailedMs, one.slowestMs].map(Math.round);
     const failed = `${one.failed} of ${one.sent} failed (${one.failedInFlight} in flight) for ${outageMs} ms, the last at ${lastMs} ms`;
     return `${name} ${failed}, ${one.slow} slow (up to ${slowestMs} ms), ${one.failedAfterReturn} failed after the return`;
   });
   const recovery = `the Node was Ready after ${nodeReadyMs} ms, and the pod served after ${Math.round(returnMs)} ms`;
-  return [...services, `${marks} marked`, recovery].join("; ");
+  const flows = udpMs > 0 ? [`UDP resumed after ${Math.round(udpMs)} ms, and TCP after ${Math.round(resetMs)} ms`] : [];
+  return [...services, ...flows, `${marks} marked`, recovery].join("; ");
 }

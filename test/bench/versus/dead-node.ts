@@ -1,63 +1,78 @@
-/** What clients of a Service with policy Cluster see when a node dies with one of the Service's two pods. */
-import { setTimeout as sleep } from "node:timers/promises";
-import { MARK_PODS, target } from "../../e2e/berth.ts";
-import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
+/**
+ * `versus/dead-node/NODE`: the failed requests when the announcing node dies for 150 s with one of three pods. The node is
+ * an agent, the only server, or etcd's leader among three servers. Berth has avoidDeadNodes, and MetalLB has no such
+ * setting. Both run in the same lab at once, each with a Service for the same pods, so they meet the very same fault.
+ */
+import { setAvoidDeadNodes } from "../../e2e/avoid-dead-nodes.ts";
+import { type Berth, berthNamespace, target } from "../../e2e/berth.ts";
+import { service } from "../../e2e/manifests.ts";
+import { announcingNode, moveAddress } from "../../e2e/move.ts";
 import { failureSamples } from "../dead-node/measure.ts";
-import { BACKENDS, measureOutage, placePods, SHORT_OUTAGE_MS, UNAIDED_OUTAGE_MS } from "../dead-node/outage.ts";
+import { BACKENDS, findEtcdLeader, LONG_OUTAGE_MS, measureOutage, placePods } from "../dead-node/outage.ts";
 import type { Failures } from "../dead-node/requests.ts";
 import { type Measurement, runs } from "../figures.ts";
-import type { VersusFixture } from "./fixture.ts";
-import { announcingNode, RECOVERY_MS, reconnectSpeaker } from "./one-service.ts";
-import type { Figures } from "./table.ts";
+import { inNewLab } from "../fixture.ts";
+import { berthProduct, metallbProduct, type Product } from "../products.ts";
+
+/** How many nodes are servers. */
+export const DEAD_NODE_LABS = {
+  "dead-node/agent": 0,
+  "dead-node/only-server": 1,
+  "dead-node/leader-of-three": 3,
+} as const;
+
+type ByProduct<T> = Readonly<Record<Product["name"], T>>;
 
 const namespace = "default";
+const BACKEND_OPTIONS = { app: BACKENDS, ports: [80] };
+const METALLB_ADDRESSES = 40;
 
-/** MetalLB chooses the announcing node by a hash, so the pods move to that node instead. */
-async function measureRow(
-  fixture: VersusFixture,
-  cluster: string,
-  dies: "holder" | "other",
-  downMs: number,
-): Promise<Measurement> {
-  const { berth, lab } = fixture;
-  const all: Failures[] = [];
-  for (let run = 0; run < runs(2); run += 1) {
-    const holder = await announcingNode(fixture, cluster);
-    const other = lab.nodes.find(({ name }) => name !== holder)?.name ?? "";
-    await placePods(berth, [holder, other], namespace);
-    const now = await announcingNode(fixture, cluster);
-    if (now !== holder) throw new Error(`${cluster} moved from ${holder} to ${now} before the fault`);
-    await lab.exec("c1", ["ip", "neighbour", "flush", "to", cluster]);
-    await berth.waitUntilReachable("c1", target(cluster));
-    const victim = dies === "holder" ? holder : other;
-    const outage = { namespace, victim, client: "c1", addresses: { cluster }, downMs };
-    all.push((await measureOutage(lab, outage)).failures.cluster);
-    await reconnectSpeaker(fixture, victim);
-    await sleep(RECOVERY_MS);
-    if (downMs > SHORT_OUTAGE_MS) await untilNodeWatchesResume(berth);
-  }
-  return failureSamples(all);
+async function installBoth(berth: Berth): Promise<void> {
+  await berthProduct.install(berth, [{ name: "default", addresses: ["10.99.0.160/32"] }]);
+  await berth.kubectl("-n", berthNamespace, "set", "env", "deployment/berth-controller", "BERTH_CLASS_LESS=false");
+  await setAvoidDeadNodes(berth, true);
+  await metallbProduct.install(berth, [
+    { name: "default", addresses: [`10.99.0.201-10.99.0.${200 + METALLB_ADDRESSES}`] },
+  ]);
 }
 
-export async function measureDeadNode(fixture: VersusFixture): Promise<Figures> {
-  const { berth, product } = fixture;
-  await placePods(berth, ["n1", "n2"], namespace);
-  const figures = await fixture.withService({ app: BACKENDS }, async (address) => {
-    const all: Figures = {};
-    const measureRows = async (setting: "default" | "marked" | "steered") => {
-      await product.setMarkPods?.(berth, setting === "marked");
-      await product.setAvoidDeadNodes?.(berth, setting === "steered");
-      const downMs = setting === "default" ? UNAIDED_OUTAGE_MS : SHORT_OUTAGE_MS;
-      for (const dies of ["holder", "other"] as const)
-        all[`dead-node/${setting}/${dies}`] = await measureRow(fixture, address, dies, downMs);
-    };
-    // The long outages come last, because the victim's watches back off after them.
-    if (product.setAvoidDeadNodes !== undefined) await measureRows("steered");
-    if (product.setMarkPods !== undefined) await measureRows("marked");
-    await measureRows("default");
-    return all;
-  });
-  await product.setMarkPods?.(berth, MARK_PODS);
-  await berth.kubectl("delete", "deployment", BACKENDS, "--cascade=foreground");
-  return figures;
+/** MetalLB chooses the announcing node by a hash, so this creates Services until it chooses `node`. */
+async function createMetallbService(berth: Berth, node: string): Promise<string> {
+  for (let index = 0; index < METALLB_ADDRESSES; index += 1) {
+    await berth.apply(service(`metallb-${index}`, BACKEND_OPTIONS));
+    const address = await berth.address(`metallb-${index}`);
+    if ((await announcingNode(berth, address)) === node) return address;
+  }
+  throw new Error(`MetalLB announces none of its ${METALLB_ADDRESSES} addresses from ${node}`);
+}
+
+async function measureOnce(berth: Berth): Promise<ByProduct<Failures>> {
+  const { lab } = berth;
+  await installBoth(berth);
+  await placePods(
+    berth,
+    lab.nodes.map(({ name }) => name),
+    namespace,
+  );
+  const victim = lab.servers.length > 0 ? await findEtcdLeader(lab) : "n3";
+  await berth.apply(service("berth", { ...BACKEND_OPTIONS, spec: { loadBalancerClass: "berth.dev/l2" } }));
+  const addresses = { cluster: await berth.address("berth"), metallb: await createMetallbService(berth, victim) };
+  await moveAddress(berth, addresses.cluster, victim);
+  for (const address of Object.values(addresses)) {
+    await berth.waitUntilReachable("c1", target(address));
+    const holder = await announcingNode(berth, address);
+    if (holder !== victim) throw new Error(`${address} moved from ${victim} to ${holder} before the fault`);
+  }
+  const outage = { namespace, victim, client: "c1", addresses, downMs: LONG_OUTAGE_MS };
+  const { failures } = await measureOutage<"metallb">(lab, outage);
+  return { berth: failures.cluster, metallb: failures.metallb };
+}
+
+/** Each run has a new lab. */
+export async function measureDeadNode(servers: number): Promise<ByProduct<Measurement>> {
+  const all: ByProduct<Failures>[] = [];
+  for (let run = 0; run < runs(1); run += 1)
+    await inNewLab(async (berth) => void all.push(await measureOnce(berth)), servers);
+  const samplesOf = (product: Product["name"]) => failureSamples(all.map((one) => one[product]));
+  return { berth: samplesOf("berth"), metallb: samplesOf("metallb") };
 }

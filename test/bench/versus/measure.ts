@@ -1,6 +1,6 @@
 /**
  * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API
- * server. The JSON lines are followed by a Markdown table, on standard error. A full run takes about 25 minutes.
+ * server. Only `dead-node/` has labs of its own. The JSON lines are followed by a Markdown table, on standard error. A full run takes about 25 minutes.
  */
 import { Berth } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
@@ -12,7 +12,7 @@ import { formatFigure, type Measurement } from "../figures.ts";
 import { berthProduct, metallbProduct } from "../products.ts";
 import { Generator } from "../responder/generator.ts";
 import { measureBareNode } from "./bare-node.ts";
-import { measureDeadNode } from "./dead-node.ts";
+import { DEAD_NODE_LABS, measureDeadNode } from "./dead-node.ts";
 import { BACKEND, POOLS, VersusFixture } from "./fixture.ts";
 import { measureIdle } from "./idle.ts";
 import { measureManyServices } from "./many-services.ts";
@@ -35,11 +35,18 @@ const PARTS: readonly Part[] = [
   { names: ["versus/first-reply"], measure: measureFirstReply },
   { names: ["versus/create", "versus/delete"], measure: measureManyServices },
   { names: ["versus/cable"], measure: measureCable },
-  { names: ["versus/dead-node"], measure: measureDeadNode },
   { names: ["versus/planned-move"], measure: measurePlannedMove },
 ];
 
-export const versusNames: readonly string[] = PARTS.flatMap(({ names }) => names);
+export const versusNames: readonly string[] = [
+  ...PARTS.flatMap(({ names }) => names),
+  ...Object.keys(DEAD_NODE_LABS).map((name) => `versus/${name}`),
+];
+
+function print(product: string, figures: Figures): void {
+  for (const [name, measurement] of Object.entries(figures) as [FigureName, Measurement][])
+    console.log(formatFigure({ name: `versus/${name}/${product}`, unit: ROWS[name].unit, ...measurement }));
+}
 
 async function measureProduct(fixture: VersusFixture, parts: readonly Part[]): Promise<Figures> {
   const { berth, product } = fixture;
@@ -48,8 +55,7 @@ async function measureProduct(fixture: VersusFixture, parts: readonly Part[]): P
   for (const { names, measure } of parts) {
     console.error(`bench: ${names.join(", ")}: ${product.name}`);
     const figures = await measure(fixture);
-    for (const [name, measurement] of Object.entries(figures) as [FigureName, Measurement][])
-      console.log(formatFigure({ name: `versus/${name}/${product.name}`, unit: ROWS[name].unit, ...measurement }));
+    print(product.name, figures);
     Object.assign(all, figures);
   }
   return all;
@@ -60,9 +66,9 @@ async function printBaseline(): Promise<void> {
   console.log(formatFigure({ name: `${IDLE}/bare-node`, unit: "MiB", samples: [anonymousMiB] }));
 }
 
-export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> {
+async function measureInTurn(chosen: ReadonlySet<string>): Promise<readonly [ours: Figures, theirs: Figures]> {
   const parts = PARTS.filter(({ names }) => names.some((name) => chosen.has(name)));
-  if (parts.length === 0) return;
+  if (parts.length === 0) return [{}, {}];
   // Compile first, so that it does not disturb a measurement.
   const metallb = await prepareMetallb();
   await Generator.build();
@@ -76,10 +82,23 @@ export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> 
     const ours = await measureProduct(new VersusFixture(berth, berthProduct, api), parts);
     await berth.uninstall();
     const theirs = await measureProduct(new VersusFixture(berth, metallbProduct, api), parts);
-    console.error(formatTable(ours, theirs));
     await uninstallMetallb(berth, metallb);
     await berth.kubectl("delete", "deployment", BACKEND);
+    return [ours, theirs];
   } finally {
     await release();
   }
+}
+
+export async function measureVersus(chosen: ReadonlySet<string>): Promise<void> {
+  if (!versusNames.some((name) => chosen.has(name))) return;
+  const [ours, theirs] = await measureInTurn(chosen);
+  for (const [name, servers] of Object.entries(DEAD_NODE_LABS) as [FigureName, number][]) {
+    if (!chosen.has(`versus/${name}`)) continue;
+    const { berth, metallb } = await measureDeadNode(servers);
+    print("berth", { [name]: berth });
+    print("metallb", { [name]: metallb });
+    [ours[name], theirs[name]] = [berth, metallb];
+  }
+  console.error(formatTable(ours, theirs));
 }

@@ -1,6 +1,7 @@
 /** What a client of one Service sees when the Service is created, and when its node fails. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { target } from "../../e2e/berth.ts";
+import { announcingNode } from "../../e2e/move.ts";
 import { runs } from "../figures.ts";
 import { claimsOf } from "../matrix/claims.ts";
 import type { VersusFixture } from "./fixture.ts";
@@ -9,7 +10,7 @@ import type { Figures } from "./table.ts";
 /** kube-proxy updates its rules at most once a second, so one run would otherwise delay the next. */
 const BETWEEN_SERVICES_MS = 1_100;
 /** Both products repeat their gratuitous ARP for five seconds after a move. */
-export const RECOVERY_MS = 5_000;
+const RECOVERY_MS = 5_000;
 
 /** The time from the request that creates a Service until its gratuitous ARP, and until its first HTTP response. */
 export async function measureFirstReply(fixture: VersusFixture): Promise<Figures> {
@@ -41,20 +42,11 @@ export async function measureFirstReply(fixture: VersusFixture): Promise<Figures
   });
 }
 
-/** Waits until exactly one node replies for the address, and returns its name. */
-export function announcingNode({ berth, lab }: VersusFixture, address: string): Promise<string> {
-  const probe = async () => {
-    const macs = await berth.replyingMacs(address, "c2", 1);
-    return macs.length === 1 ? lab.nodes.find(({ mac }) => mac === macs[0])?.name : undefined;
-  };
-  return lab.waitFor(`one node to announce ${address}`, probe, { timeoutMs: 90_000 });
-}
-
 /**
  * A changed Node label makes MetalLB's speakers rejoin memberlist, their failure detector, at once instead of within a
  * minute.
  */
-export async function reconnectSpeaker({ berth }: VersusFixture, node: string): Promise<void> {
+async function reconnectSpeaker({ berth }: VersusFixture, node: string): Promise<void> {
   await berth.kubectl("label", "--overwrite", "node", node, `example.com/reconnected=${Date.now()}`);
 }
 
@@ -69,7 +61,7 @@ export function measureCable(fixture: VersusFixture): Promise<Figures> {
     for (let run = 0; run < runs(5); run += 1) {
       // The random part keeps the failure from always hitting the same phase of a product's probe interval.
       await sleep(RECOVERY_MS + Math.random() * 1_000);
-      const node = await announcingNode(fixture, address);
+      const node = await announcingNode(fixture.berth, address);
       // A MetalLB speaker that returns takes its address back without a gratuitous ARP, so the client must resolve it again.
       await lab.exec("c1", ["ip", "neighbour", "flush", "to", address]);
       const client = lab.connect("c1", target(address));

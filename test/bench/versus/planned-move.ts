@@ -1,10 +1,10 @@
 /** What a planned move does to open connections. */
 import { EXCLUDE_LABEL } from "../../../lib/model/node.ts";
 import { target } from "../../e2e/berth.ts";
+import { announcingNode } from "../../e2e/move.ts";
 import { HeldConnections } from "../../lab/network/held-connections.ts";
 import { CONNECTIONS } from "../connections/fixture.ts";
 import type { VersusFixture } from "./fixture.ts";
-import { announcingNode } from "./one-service.ts";
 import type { Figures } from "./table.ts";
 
 const ports = [
@@ -17,10 +17,10 @@ export async function measurePlannedMove(fixture: VersusFixture): Promise<Figure
   const { berth, lab, product } = fixture;
   await product.keepConnections?.(berth);
   return fixture.withService({ policy: "Local", spec: { ports } }, async (address) => {
-    const node = await announcingNode(fixture, address);
+    const node = await announcingNode(fixture.berth, address);
     const held = await HeldConnections.open(lab, "c1", [target(address, 9000)], CONNECTIONS);
     await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}=`);
-    const hasMoved = async () => (await announcingNode(fixture, address)) !== node;
+    const hasMoved = async () => (await announcingNode(fixture.berth, address)) !== node;
     await lab.waitUntil(`${address} to leave ${node}`, hasMoved);
     const { ok = 0 } = await held.finish();
     await berth.kubectl("label", "node", node, `${EXCLUDE_LABEL}-`);

@@ -10,13 +10,6 @@ test("shows the median and the 99th percentile of the figures that both products
   ]);
 });
 
-test("compares a setting that only Berth has with MetalLB's default", () => {
-  const berth = { "dead-node/steered/holder": { samples: [0] } };
-  expect(rowsOf(formatTable(berth, { "dead-node/default/holder": { samples: [1_200] } }))).toEqual([
-    "| The same (Berth: avoidDeadNodes) | 0 failed | 1200 failed | 1 | At most the documented target (0): met |",
-  ]);
-});
-
 test.each([
   ["delete", 12, 10, "(12): met"],
   ["delete", 12.1, 10, "(12): missed"],

@@ -11,42 +11,21 @@ interface Row {
   readonly title: string;
   readonly unit: string;
   readonly goal?: Goal;
-  /** For a setting that only Berth has: the figure to show for MetalLB. */
-  readonly metallbFigure?: string;
 }
 
+const NO_FAILED_REQUEST = { unit: "failed", goal: { text: "the documented target", limit: () => 0 } };
+
 export const ROWS = {
+  "dead-node/agent": {
+    title: "The announcing node dies with one of three pods: of 7,500 requests (Berth: avoidDeadNodes)",
+    ...NO_FAILED_REQUEST,
+  },
+  "dead-node/only-server": { title: "The same, if it is the only server", ...NO_FAILED_REQUEST },
+  "dead-node/leader-of-three": { title: "The same, if it leads three servers", ...NO_FAILED_REQUEST },
   cable: {
     title: "Outage after a pulled cable",
     unit: "ms",
     goal: { text: "the documented target", limit: () => 500 },
-  },
-  "dead-node/default/holder": {
-    title: "The announcing node dies with one of two pods: failed requests",
-    unit: "failed",
-  },
-  "dead-node/steered/holder": {
-    title: "The same (Berth: avoidDeadNodes)",
-    unit: "failed",
-    goal: { text: "the documented target", limit: () => 0 },
-    metallbFigure: "dead-node/default/holder",
-  },
-  "dead-node/marked/holder": {
-    title: "The same (Berth: markPodsNotReady)",
-    unit: "failed",
-    metallbFigure: "dead-node/default/holder",
-  },
-  "dead-node/default/other": { title: "Another node dies with one of two pods: failed requests", unit: "failed" },
-  "dead-node/steered/other": {
-    title: "The same (Berth: avoidDeadNodes)",
-    unit: "failed",
-    goal: { text: "the documented target", limit: () => 0 },
-    metallbFigure: "dead-node/default/other",
-  },
-  "dead-node/marked/other": {
-    title: "The same (Berth: markPodsNotReady)",
-    unit: "failed",
-    metallbFigure: "dead-node/default/other",
   },
   "planned-move": {
     title: "Of 200 open connections, those that survive a planned move (Berth: keepConnections)",
@@ -95,8 +74,8 @@ function formatCell({ samples }: Measurement, unit: string): string {
 /** Has a row for each figure that was measured for both products. */
 export function formatTable(berth: Figures, metallb: Figures): string {
   const rows = (Object.entries(ROWS) as [FigureName, Row][]).flatMap(([name, row]) => {
-    const { title, unit, goal, metallbFigure = name } = row;
-    const [ours, theirs] = [berth[name], metallb[metallbFigure as FigureName]];
+    const { title, unit, goal } = row;
+    const [ours, theirs] = [berth[name], metallb[name]];
     if (ours === undefined || theirs === undefined) return [];
     const limit = goal?.limit(median(theirs)) ?? Number.NaN;
     const verdict = `At most ${goal?.text} (${tenths(limit)}): ${median(ours) <= limit ? "met" : "missed"}`;

@@ -62,6 +62,12 @@ export async function thawContainers(recordRoot: string, ref: ContainerRef): Pro
   for (const target of (await requireProcesses(recordRoot, ref)).flat()) signal(target, "SIGCONT");
 }
 
+/** Kills every container of a node, including the pods' sandboxes. */
+export function killAllContainers(recordRoot: string, node: string): void {
+  const pids = groupsBelow(join(recordRoot, labGroup, node)).flatMap((group) => membersOf(group));
+  for (const target of pids.flatMap((pid) => identify(pid) ?? [])) signal(target, "SIGKILL");
+}
+
 /** Sends a signal to the first process of each of the pod's containers, or SIGKILL to all of their processes. */
 export async function killContainers(recordRoot: string, ref: ContainerRef, name: NodeJS.Signals): Promise<void> {
   const containers = await requireProcesses(recordRoot, ref);

@@ -1,0 +1,33 @@
+/** What happens to a node besides the loss of its cable. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Berth, berthNamespace } from "../../e2e/berth.ts";
+
+export interface NodeFault {
+  readonly beforePull?: () => Promise<void>;
+  readonly afterPull?: () => Promise<void>;
+  /** Also runs after an error. */
+  readonly afterPlug?: () => Promise<void>;
+}
+
+/** A node that boots replies to ARP for a while before its kubelet runs. */
+const BOOT_MS = 5_000;
+
+export function reboot({ lab }: Berth, node: string): NodeFault {
+  return {
+    afterPull: () => lab.wipeNode(node),
+    afterPlug: () => sleep(BOOT_MS).then(() => lab.restartNodePrograms(node)),
+  };
+}
+
+/** The node's speaker releases its Lease first. Without the kubelet, it is not started again and the pods stay ready. */
+export function shutDownSpeaker(berth: Berth, node: string): NodeFault {
+  const { lab } = berth;
+  const beforePull = async () => {
+    const pod = await berth.speakerOn(node);
+    await lab.stopProgram(`kubelet-${node}`);
+    await lab.kill({ node, namespace: berthNamespace, pod }, "SIGTERM");
+    const isReleased = async () => (await berth.speakerLease(node))?.instance === "";
+    await lab.waitUntil(`the Lease of ${node} to be released`, isReleased, { everyMs: 20 });
+  };
+  return { beforePull, afterPlug: async () => lab.startProgram(`kubelet-${node}`) };
+}
