@@ -59,5 +59,5 @@ lab-up: deps ## Start the lab, a real cluster in local network namespaces (needs
 lab-down: deps ## Stop the lab and remove everything it created (needs root)
 	@$(NODE) test/lab/cli.ts down
 
-demo: image ## Demonstrate failover after a node failure on a real cluster; MODE=bgp adds a BGP router, MODE=dhcp a DHCP server (needs root)
+demo: image ## Start a real cluster, disconnect its only server and count the failed requests; MODE=bgp adds a BGP router, MODE=dhcp a DHCP server (needs root)
 	@$(NODE) test/demo/demo.ts "$(MODE)"

@@ -9,13 +9,11 @@ import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, ROUTER_HOSTS, remoteNamespace } from "../lab/network/remote-segment.ts";
 import { dataDir } from "../lab/paths.ts";
 import { curl, heading, log, show, suggestCommands } from "./common.ts";
-import { runPodsOnOtherNodes } from "./pods.ts";
+import { runPods } from "./pods.ts";
 
 /** Not "hello", which may have addresses from the layer 2 demo in the same lab. */
 const SERVICE = "hello-bgp";
 const FAILING_NODE = "n2";
-/** The replicas in examples/first-service.yaml. */
-const PODS = 2;
 
 /** FRR outlives the demo. Its processes and files are the lab's, so that `make lab-down` removes them. */
 async function startRouter(lab: Lab): Promise<void> {
@@ -41,7 +39,6 @@ async function showRoute(lab: Lab, address: string, nextHops: number): Promise<v
 
 async function failNode(berth: Berth, address: string): Promise<void> {
   const { lab } = berth;
-  await runPodsOnOtherNodes(berth, FAILING_NODE);
   heading(`Node failure: enabling BFD, then disconnecting ${FAILING_NODE} while the client connects every 10 ms`);
   await berth.kubectl("patch", "bgpp/router", "--type=merge", "-p", '{"spec":{"bfd":{}}}');
   await berth.kubectl("wait", "bgpp/router", "--for=jsonpath={.status.bfd}=3/3", "--timeout=60s");
@@ -61,7 +58,6 @@ async function failNode(berth: Berth, address: string): Promise<void> {
       `${failed} of ${attempts} new connections failed.`,
   );
   await lab.plugCable(FAILING_NODE);
-  await berth.kubectl("uncordon", FAILING_NODE);
   log(`reconnected ${FAILING_NODE}`);
   await showRoute(lab, address, 3);
 }
@@ -70,11 +66,11 @@ export async function demoBgp(berth: Berth): Promise<void> {
   const { lab } = berth;
   await startRouter(lab);
   log(`applying examples/bgp.yaml (a BGPPeer and an IPPool) with the lab's subnets, and the Service ${SERVICE}`);
-  const [deployment = {}] = example("first-service");
   const annotations = { "berth.dev/pool": "routed" };
   const hello = service(SERVICE, { app: "hello", ports: [80], families: "RequireDualStack", annotations });
-  await berth.apply(...example("bgp"), deployment, hello);
-  await berth.rollout("hello");
+  await berth.apply(...example("bgp"), hello);
+  // avoidDeadNodes does not steer addresses that only BGP announces.
+  await runPods(berth, FAILING_NODE);
   const addresses = await berth.addresses(SERVICE, 2);
   await berth.kubectl("wait", "bgpp/router", "--for=jsonpath={.status.sessions}=3/3", "--timeout=60s");
 
@@ -85,7 +81,7 @@ export async function demoBgp(berth: Berth): Promise<void> {
   heading("The router spreads each address across all nodes (ECMP), and a client behind it connects");
   for (const address of addresses) {
     await showRoute(lab, address, 3);
-    await berth.waitUntilReachable("remote", target(address), { paths: lab.nodes.length * PODS });
+    await berth.waitUntilReachable("remote", target(address), { paths: lab.nodes.length * (lab.nodes.length - 1) });
     await curl(lab, "remote", address);
   }
   await failNode(berth, addresses[0] ?? "");

@@ -1,4 +1,5 @@
 /** The steps and the output that the demos share. */
+import { setAvoidDeadNodes } from "../e2e/avoid-dead-nodes.ts";
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
 import { ownershipOf, readState } from "../lab/state.ts";
@@ -24,20 +25,23 @@ export async function curl(lab: Lab, client: string, address: string): Promise<v
   console.log(`client ${client}$ curl ${url}\n${(response.stdout || response.stderr).trimEnd()}`);
 }
 
+export function isLabRunning(): boolean {
+  return ownershipOf(readState()) === "kept";
+}
+
 async function startOrAttachLab(): Promise<Lab> {
-  if (ownershipOf(readState()) === "kept") {
-    log("using the lab that is already running");
-    const running = attach();
-    await running.heal();
-    return running;
-  }
-  return startLab({ keep: true, log });
+  if (!isLabRunning()) return startLab({ keep: true, servers: 1, log });
+  log("using the lab that is already running");
+  const running = attach();
+  await running.heal();
+  return running;
 }
 
 export async function installBerth(): Promise<Berth> {
   const berth = new Berth(await startOrAttachLab());
-  log("installing Berth: loading its image on every node, then applying deploy/berth.yaml");
+  log("installing Berth: loading its image on every node, applying deploy/berth.yaml and turning on avoidDeadNodes");
   await berth.install();
+  await setAvoidDeadNodes(berth, true);
   log("Berth is ready: two controllers, and a speaker on every node");
   return berth;
 }

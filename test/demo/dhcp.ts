@@ -8,6 +8,7 @@ import type { Lab } from "../lab/lab.ts";
 import { dataDir } from "../lab/paths.ts";
 import { curl, heading, log, show, suggestCommands } from "./common.ts";
 import { failover } from "./failover.ts";
+import { runPods } from "./pods.ts";
 
 /** Not "hello", which may have addresses from the layer 2 demo in the same lab. */
 const SERVICE = "hello-dhcp";
@@ -29,10 +30,10 @@ export async function demoDhcp(berth: Berth): Promise<void> {
   const { lab } = berth;
   const server = await startServer(lab);
   log(`applying the IPPool of examples/dhcp.yaml, which names no addresses, and the Service ${SERVICE}`);
-  const [[pool = {}], [deployment = {}]] = [example("dhcp"), example("first-service")];
+  const [pool = {}] = example("dhcp");
   const annotations = { "berth.dev/pool": "dhcp", "berth.dev/hostname": HOSTNAME };
-  await berth.apply(pool, deployment, service(SERVICE, { app: "hello", ports: [80], annotations }));
-  await berth.rollout("hello");
+  await berth.apply(pool, service(SERVICE, { app: "hello", ports: [80], annotations }));
+  await runPods(berth);
   const address = await berth.address(SERVICE);
   await berth.holder(address);
 

@@ -9,8 +9,9 @@ import { root } from "../../scripts/image/names.ts";
 import { serveExampleCluster } from "../controller/view/example-cluster.ts";
 import { Chromium } from "../controller/web-ui/chromium.ts";
 import { Berth, target } from "../e2e/berth.ts";
+import { announcingNode } from "../e2e/move.ts";
 import { attach } from "../lab/lab.ts";
-import { runPodsOnOtherNodes } from "./pods.ts";
+import { runPods } from "./pods.ts";
 import { drawTimeline, type Failover } from "./timeline.ts";
 
 async function recordFailover(): Promise<Failover> {
@@ -18,18 +19,17 @@ async function recordFailover(): Promise<Failover> {
   const berth = new Berth(lab);
   const [address = ""] = await berth.addresses("hello", 2);
   const from = await berth.holder(address);
-  await runPodsOnOtherNodes(berth, from);
+  await runPods(berth, from);
   const capture = await lab.capture("c1", "arp");
   const client = lab.connect("c1", target(address));
   await client.untilOk(200);
   await lab.pullCable(from);
   const pulledMs = Date.now();
-  const to = await berth.holder(address, (node) => node !== from);
   await client.untilOk(100);
   await client.finish();
   const frames = await capture.stop();
+  const to = await announcingNode(berth, address);
   await lab.plugCable(from);
-  await berth.kubectl("uncordon", from);
   const announcement = frames.find(
     ({ arp, timeMs }) => timeMs > pulledMs && arp?.senderIp === address && arp.targetIp === address,
   );

@@ -1,9 +1,9 @@
 import type { Berth } from "../e2e/berth.ts";
+import { backend } from "../e2e/manifests.ts";
 
-/** Runs the pods on other nodes, so that the demo shows the address moving and not a pod dying with its node. */
-export async function runPodsOnOtherNodes(berth: Berth, node: string): Promise<void> {
-  await berth.kubectl("cordon", node);
-  const here = ["-l", "app=hello", "--field-selector", `spec.nodeName=${node}`];
-  await berth.kubectl("delete", "pod", ...here, "--wait=true", "--grace-period=1", "--timeout=60s");
+/** Runs one "hello" pod on every node, except on `spared`. */
+export async function runPods(berth: Berth, spared?: string): Promise<void> {
+  const nodes = berth.lab.nodes.map(({ name }) => name).filter((name) => name !== spared);
+  await berth.apply(backend("hello", nodes, "default", { cpu: "250m" }));
   await berth.rollout("hello");
 }
