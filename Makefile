@@ -50,7 +50,7 @@ image: deps ## Build the OCI archive build/image/berth.tar; to cross-build, set 
 release: deps ## Build release artefacts in dist/; set VERSION=1.2.3 IMAGE=registry/name; optional: PLATFORMS (default: both), DOWNLOAD_URL (for krew)
 	@$(NODE) scripts/release.ts "$(VERSION)" "$(IMAGE)" "$(PLATFORMS)" "$(DOWNLOAD_URL)"
 
-manifest: deps ## Generate deploy/berth.yaml, the chart's copy and docs/reference.md from crds/, deploy/parts/ and the source code
+manifest: deps ## Generate the manifests, the chart's copies and docs/reference.md from crds/, deploy/parts/ and the source code
 	@$(NODE) scripts/manifest.ts
 
 lab-up: deps ## Start the lab, a real cluster in local network namespaces (needs root)

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { buildReleaseManifest } from "../deploy/manifest.ts";
+import { buildManifest, buildRecommendedManifest, buildReleaseManifest } from "../deploy/manifest.ts";
 import { writeArchive } from "../image/archive.ts";
 import { buildCli } from "../image/cli.ts";
 import { listLibraryPackages } from "../image/cross.ts";
@@ -51,9 +51,12 @@ export async function buildRelease(
   const path = join(directory, `berth-image-${version}.tar`);
   const { digest } = writeArchive(platforms, { name, version, createdAt, path });
   const write = (file: string, text: string): void => writeFileSync(join(directory, file), text);
-  write("berth.yaml", buildReleaseManifest(version, name));
-  // The same manifest with the image pinned by digest, for users who push the image to a registry.
-  write("berth-registry.yaml", buildReleaseManifest(version, `${image}@${digest}`));
+  const manifests = { berth: buildManifest(), "berth-recommended": buildRecommendedManifest() };
+  for (const [stem, manifest] of Object.entries(manifests)) {
+    write(`${stem}.yaml`, buildReleaseManifest(version, name, manifest));
+    // The same manifest with the image pinned by digest, for users who push the image to a registry.
+    write(`${stem}-registry.yaml`, buildReleaseManifest(version, `${image}@${digest}`, manifest));
+  }
   const billOfMaterials = buildSbom(release, { digest, createdAt }, contents, readFileSync("/etc/os-release", "utf8"));
   write(`berth-${version}.cdx.json`, `${JSON.stringify(billOfMaterials, null, 2)}\n`);
   await packNpmPackage(release, platforms, directory);

@@ -2,7 +2,13 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "@jest/globals";
 import { loadAll } from "js-yaml";
-import { buildManifest, chartManifestPath, manifestPath } from "../../scripts/deploy/manifest.ts";
+import {
+  buildManifest,
+  buildRecommendedManifest,
+  chartManifestPath,
+  manifestPath,
+  recommendedManifestPath,
+} from "../../scripts/deploy/manifest.ts";
 import { imageName, userId } from "../../scripts/image/names.ts";
 
 interface KubeObject {
@@ -50,6 +56,24 @@ function podOf(kind: string, name: string): PodSpec {
 
 test.each([manifestPath, chartManifestPath])("%s is what make manifest writes", (path) => {
   expect(readFileSync(path, "utf8")).toBe(buildManifest());
+});
+
+test("the recommended manifest is current, and adds only what avoidDeadNodes needs", () => {
+  const text = readFileSync(recommendedManifestPath, "utf8");
+  expect(text).toBe(buildRecommendedManifest());
+  const readOptional = (name: string) =>
+    loadAll(readFileSync(new URL(`../../deploy/optional/${name}.yaml`, import.meta.url), "utf8")) as KubeObject[];
+  const [patch] = readOptional("avoid-dead-nodes-patch")[0]?.spec?.template.spec.containers ?? [];
+  const daemonSet = structuredClone(one("DaemonSet", "berth-speaker"));
+  for (const { env, securityContext } of daemonSet.spec?.template.spec.containers ?? []) {
+    Object.assign(env, [...env, ...(patch?.env ?? [])]);
+    Object.assign(securityContext, { capabilities: { drop: ["ALL"], add: ["NET_RAW", "NET_ADMIN"] } });
+  }
+  expect(loadAll(text)).toEqual(
+    objects.flatMap((object) =>
+      object.kind === "DaemonSet" ? [...readOptional("avoid-dead-nodes"), daemonSet] : object,
+    ),
+  );
 });
 
 test("the manifest has the expected objects, with the namespace and CRDs before the objects that need them", () => {

@@ -11,7 +11,7 @@ import { beforeAll, describe, expect, test } from "@jest/globals";
 import { load, loadAll } from "js-yaml";
 import { controllerCommand } from "../../../controller/flags.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import { buildManifest } from "../../../scripts/deploy/manifest.ts";
+import { buildManifest, buildRecommendedManifest } from "../../../scripts/deploy/manifest.ts";
 import { speakerCommand } from "../../../speaker/flags.ts";
 import { chartPath, type Helm, prepareHelm } from "../../lab/addons/helm.ts";
 import { templateWith } from "./cases.ts";
@@ -393,6 +393,11 @@ describe("the chart", () => {
 
   test.each(effects)("$set has exactly the intended effect", async ({ set, changes }) => {
     expect(differences(plain, await render([set]))).toEqual(changes);
+  });
+
+  test("speaker.avoidDeadNodes gives the recommended manifest", async () => {
+    const rendered = await render(["speaker.avoidDeadNodes=true"]);
+    expect(differences(objectsOf(buildRecommendedManifest()), rendered)).toEqual([]);
   });
 
   test("speaker.avoidDeadNodes and speaker.keepConnections add NET_ADMIN once", async () => {

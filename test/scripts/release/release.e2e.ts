@@ -66,6 +66,13 @@ test("the manifests use the image names of the archive and of a registry", () =>
   expect(named("berth.yaml")).toEqual([tagged, tagged]);
   const byDigest = `${wanted.image}@${image?.digest}`;
   expect(named("berth-registry.yaml")).toEqual([byDigest, byDigest]);
+  expect(named("berth-recommended.yaml")).toEqual([tagged, tagged]);
+  expect(named("berth-recommended-registry.yaml")).toEqual([byDigest, byDigest]);
+});
+
+test("only the recommended manifests have avoidDeadNodes on", () => {
+  const files = readdirSync(dist).filter((file) => file.endsWith(".yaml") && text(file).includes("AVOID_DEAD_NODES"));
+  expect(files.sort()).toEqual(["berth-recommended-registry.yaml", "berth-recommended.yaml"]);
 });
 
 test("the npm package installs with the release's version", () => {
