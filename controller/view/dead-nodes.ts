@@ -6,11 +6,14 @@
  * marking pods. It can take 15 s to notice a node that held no address or whose clock is off, and a node whose speaker
  * had stopped before is missed.
  */
+import { announcementMode } from "../../lib/model/bgp/rules.ts";
 import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { isProxyUnseen, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { isSteerable, readSteeringReport } from "../../lib/model/steering.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import { vipsOfService } from "../ipam/allocation/allocations.ts";
 import { type Problem, serviceProblem } from "./problems.ts";
 import {
   type ClusterView,
@@ -126,6 +129,7 @@ export function findDeadEndpoints(view: ClusterView, services: readonly Service[
   if (deadNodes.size === 0) return [];
   const withAddress = new Set(view.vips.flatMap((vip) => vip.services.map(serviceKey)));
   const slicesByService = Map.groupBy(view.slices ?? [], ({ service }) => service);
+  const steering = findSteeringState(view);
   return services.flatMap((service) => {
     const key = serviceKey(service.meta);
     const readyNodes = [...new Set(slicesByService.get(key)?.flatMap(({ ready }) => ready))];
@@ -138,22 +142,48 @@ export function findDeadEndpoints(view: ClusterView, services: readonly Service[
     const advice =
       nodes.length === readyNodes.length
         ? `${condition} all connections fail, because no other node has a ready pod. Run the pods on several nodes`
-        : `${condition} a share of new connections fails until Kubernetes marks the Node NotReady, about 50 s after it died. ${remedyFor(view, service)}`;
+        : `${condition} a share of new connections fails until Kubernetes marks the Node NotReady, about 50 s after it died. ${remedyFor(view, service, nodes, steering)}`;
     return [{ ...row, advice }];
   });
 }
 
-function remedyFor(view: ClusterView, { meta }: Service): string {
+/** "unavailable": the setting is off, and a node has no kube-proxy. */
+type SteeringState = "on" | "off" | "unavailable";
+
+function findSteeringState({ speakers }: ClusterView): SteeringState {
+  if (speakers.some((lease) => readSteeringReport(lease) !== undefined)) return "on";
+  return speakers.some(isProxyUnseen) ? "unavailable" : "off";
+}
+
+/** Whether avoidDeadNodes would keep all of the Service's new connections away from these nodes. */
+function wouldBeSteered({ context, speakers }: ClusterView, service: Service, nodes: readonly string[]): boolean {
+  return (
+    isSteerable(service) &&
+    service.ports.every(({ protocol }) => protocol !== "SCTP") &&
+    vipsOfService(context.allocations, serviceKey(service.meta)).every((vip) => announcementMode(vip) === "layer2") &&
+    speakers.every((lease) => !nodes.includes(lease.node) || isInLayer2(lease))
+  );
+}
+
+function remedyFor(view: ClusterView, service: Service, nodes: readonly string[], steering: SteeringState): string {
+  const { meta } = service;
   if (view.controller?.markPods === "forbidden") return markPodsForbiddenMessage(view);
-  if (view.controller?.markPods !== "true")
-    return `To avoid this, set externalTrafficPolicy: Local, or turn on markPodsNotReady with the Helm value controller.markPodsNotReady=true or with: ${APPLY_MANIFEST}`;
+  if (view.controller?.markPods !== "true") {
+    if (steering === "on" && hasOptedOutOfMarking(meta.annotations))
+      return `avoidDeadNodes is on, but the Service opts out with its annotation ${MARK_PODS_ANNOTATION}. To avoid this, remove it, or set externalTrafficPolicy: Local`;
+    const others = `set externalTrafficPolicy: Local, or turn on markPodsNotReady with the Helm value controller.markPodsNotReady=true or with: ${APPLY_MANIFEST}`;
+    // The Leases do not show whether kube-proxy uses IPVS.
+    return steering === "off" && wouldBeSteered(view, service, nodes)
+      ? `To avoid this, turn on avoidDeadNodes with the Helm value speaker.avoidDeadNodes=true or the manifest deploy/recommended/berth.yaml. It needs kube-proxy in iptables or nftables mode. Otherwise ${others}`
+      : `To avoid this, ${others}`;
+  }
   if (hasOptedOutOfMarking(meta.annotations))
     return `markPodsNotReady is on, but the Service opts out. To avoid this, remove its annotation ${MARK_PODS_ANNOTATION}, or set externalTrafficPolicy: Local`;
   return `markPodsNotReady is on, but the controller has not marked these pods. It skips a pod if any Service that selects it opts out or would lose its last ready endpoint. Check: kubectl -n ${view.namespace} logs -l app.kubernetes.io/component=controller`;
 }
 
 /** Returns text such as "n3 seems dead (no reply to probes)". */
-export function describeDeadNodes({ nodes, evidence }: DeadEndpointsRow): string {
+export function describeDeadNodes({ nodes, evidence }: Pick<DeadEndpointsRow, "nodes" | "evidence">): string {
   const verb = evidence !== "probes" ? "may be" : nodes.length === 1 ? "seems" : "seem";
   return `${joinWithLimit(nodes, MAX_NAMES_PER_MESSAGE)} ${verb} dead (${EVIDENCE_TEXTS[evidence]})`;
 }

@@ -130,6 +130,27 @@ describe("n2 has died with one of two pods", () => {
 
   const ports = ["TCP", "SCTP"].map((protocol) => ({ protocol, port: 80 }));
 
+  test("the remedy is avoidDeadNodes if the setting is off", async () => {
+    const remedy = expect.stringContaining("To avoid this, turn on avoidDeadNodes");
+    expect(await diagnose(leases({}))).toMatchObject({ conclusion: remedy, problems: [remedy] });
+  });
+
+  test("the remedy names the annotation if the setting is on and the Service opts out", async () => {
+    const { conclusion } = await diagnose(web({ annotations: { "berth.dev/mark-pods-not-ready": "false" } }));
+    expect(conclusion).toContain("avoidDeadNodes is on, but the Service opts out");
+  });
+
+  test.each<readonly [string, Lists]>([
+    ["it is on", leases(report("n1"))],
+    ["a node has no kube-proxy", leases({ "berth.dev/proxy-unseen-by": "n1/1" })],
+    ["the Service has session affinity", web({ spec: { sessionAffinity: "ClientIP" } })],
+    ["a port uses SCTP", web({ spec: { ports } })],
+    ["BGP routes the address", { virtualips: [withSpec(vip(ADDRESS, "web", { holder: "n1" }), { bgp: {} })] }],
+  ])("the remedy is not avoidDeadNodes if %s", async (_, changes) => {
+    const { problems } = await diagnose({ ...leases({}), ...changes });
+    expect(problems).toEqual([expect.stringContaining("To avoid this, set externalTrafficPolicy")]);
+  });
+
   test.each<readonly [string, Lists]>([
     ["BGP also routes the address", { virtualips: [withSpec(vip(ADDRESS, "web", { holder: "n1" }), { bgp: {} })] }],
     ["a port uses SCTP", web({ spec: { ports } })],
