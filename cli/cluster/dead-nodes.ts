@@ -67,7 +67,7 @@ function heldLeases({ speakers, controller }: LeaseView): ReadonlyMap<string, Re
  * Adds the kubelets' Leases, if a speaker's Lease has expired and the user may list them. They tell a dead node from a
  * dead speaker.
  */
-export async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
+async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
   if (![...findDeadNodes(snapshot).values()].includes("speaker-lease")) return snapshot;
   const leases = (await unlessForbidden(listItems(api, kubeletLeasePath()))) ?? [];
   const renewTimes = leases.flatMap((raw) => {
@@ -81,6 +81,7 @@ export async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promi
 export async function withEndpointsOnDeadNodes(api: KubeApi, cluster: Snapshot): Promise<Snapshot> {
   const snapshot = await withKubeletLeases(api, cluster);
   if (findDeadNodes(snapshot).size === 0) return snapshot;
-  const slices = (await unlessForbidden(listItems(api, apiPath("discovery.k8s.io/v1", "endpointslices")))) ?? [];
+  const slices = await unlessForbidden(listItems(api, apiPath("discovery.k8s.io/v1", "endpointslices")));
+  if (slices === undefined) return snapshot;
   return { ...snapshot, slices: slices.flatMap((raw) => parseSliceDetails(raw) ?? []) };
 }

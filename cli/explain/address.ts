@@ -12,7 +12,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
-import { clusterTrafficLinks } from "./dead-nodes.ts";
+import { clusterTrafficLinks, otherServicesLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
@@ -54,7 +54,13 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
     const traffic = clusterTrafficLinks(snapshot, service);
     return [heading, ...serviceWarningLinks(snapshot, service), ...traffic];
   });
-  const allLinks = [...links, ...externalLinks, ...serviceLinks, ...announcementLinks(snapshot, owner.vip)];
+  const allLinks = [
+    ...links,
+    ...externalLinks,
+    ...serviceLinks,
+    ...announcementLinks(snapshot, owner.vip),
+    ...otherServicesLinks(snapshot),
+  ];
   return buildExplanationWithTest(subject, allLinks, services[0], findEntryPoint(snapshot, owner.vip));
 }
 

@@ -8,7 +8,7 @@ import { API_VERSION } from "../../lib/model/meta.ts";
 import { parseVirtualIP, type VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { withKubeletLeases } from "../cluster/dead-nodes.ts";
+import { withEndpointsOnDeadNodes } from "../cluster/dead-nodes.ts";
 import { listItems, readBackends, unlessForbidden } from "../cluster/read.ts";
 import { resolveSubject } from "../cluster/read-subject.ts";
 import { parseServiceDetails, type ServiceDetails } from "../cluster/service-details.ts";
@@ -22,7 +22,7 @@ import { explainService } from "./service.ts";
 export async function explainSubject(session: Session, text: string): Promise<Explanation> {
   try {
     const { snapshot: cluster, subject } = await resolveSubject(session, text);
-    const snapshot = await withKubeletLeases(session.api, cluster);
+    const snapshot = await withEndpointsOnDeadNodes(session.api, cluster);
     return "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
   } catch (thrown) {
     if (!isForbidden(thrown) && !isForbidden(BerthError.from(thrown).cause)) throw thrown;

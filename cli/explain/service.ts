@@ -20,7 +20,7 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
-import { clusterTrafficLinks } from "./dead-nodes.ts";
+import { clusterTrafficLinks, otherServicesLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
@@ -45,6 +45,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Exp
     ...serviceWarningLinks(snapshot, service),
     ...clusterTrafficLinks(snapshot, service),
     ...vips.flatMap((vip) => announcementLinks(snapshot, vip)),
+    ...(vips.length > 0 ? otherServicesLinks(snapshot) : []),
   ];
   const vip = vips.find(({ address }) => address === service.ingress[0]?.ip) ?? vips[0];
   return buildExplanationWithTest(subject, links, service, vip && findEntryPoint(snapshot, vip));

@@ -154,6 +154,49 @@ test("with externalTrafficPolicy Local, the endpoints are named but are no probl
   expect(conclusion).toMatch(/^No problems found/);
 });
 
+describe("explain, for an ingress whose backend has a pod on the dead node", () => {
+  const behindIngress = (spec: object = {}, isReady = true): Lists => ({
+    services: [web(), service("shop", { spec: { type: "ClusterIP", ...spec } })],
+    endpointslices: [slice("web", "n1"), slice("shop", "n1"), slice("shop", "n2", isReady)],
+  });
+  const situation = { ...REPORTED, lists: behindIngress() };
+
+  test.each(["svc/web", "10.0.0.10"])("%s names the node and the Service in a warning", async (subject) => {
+    const { links, conclusion } = await explain(situation, subject);
+    expect(links.find(({ what }) => what === "Other Services")).toMatchObject({
+      state: "open",
+      lines: ["n2 seems dead (no reply to probes), but still has ready endpoints of default/shop"],
+    });
+    expect(conclusion).toMatch(/^n2 seems dead.* If this address leads to those/);
+  });
+
+  test.each([
+    [{}, /markPodsNotReady=all/],
+    [{ markPods: "true" }, /markPodsNotReady=all/],
+    [{ markPods: "true", scope: "all" }, /has not marked these pods/],
+    [{ markPods: "forbidden" }, /lacks its permissions/],
+  ])("gives the remedy for %j", async (setting, remedy) => {
+    expect((await explain({ ...situation, ...setting })).conclusion).toMatch(remedy);
+  });
+
+  test.each<readonly [string, Situation]>([
+    ["the node is alive", { ...situation, silentMs: 0 }],
+    ["the pod is not ready", { ...REPORTED, lists: behindIngress({}, false) }],
+    ["the backend is headless", { ...REPORTED, lists: behindIngress({ clusterIPs: ["None"] }) }],
+  ])("reports nothing if %s", async (_, other) => {
+    expect((await explain(other)).conclusion).toMatch(/^No problems found/);
+  });
+
+  test("still checks the Service's own endpoints if the user may not list all EndpointSlices", async () => {
+    const api = apiFor(situation);
+    const get: KubeApi["get"] = (path, options) =>
+      path.endsWith("/v1/endpointslices") ? Promise.reject(errorFromStatus(403, undefined)) : api.get(path, options);
+    const session = { api: { ...api, get }, namespace: "default", sleep: noSleep as Session["sleep"] } as Session;
+    const { links } = await explainSubject(session, "svc/web");
+    expect(links.find(({ what }) => what === "Endpoints")?.state).toBe("ok");
+  });
+});
+
 test("status gives Services with the same problem one line, and respects the namespace", async () => {
   const lists = {
     services: [web(), web({ ip: "10.0.0.11" }, "api")],
