@@ -103,7 +103,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** Simulations with thousands of seeds, or hundreds of addresses or nodes. */
   "tests/sim/long-runs": 200,
   /** VLANs, bonds and IPVS on a User Mode Linux kernel. */
-  "tests/guest": 360,
+  "tests/guest": 400,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */

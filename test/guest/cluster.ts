@@ -13,7 +13,7 @@ import { target } from "../e2e/berth.ts";
 import { manifest } from "../e2e/manifests.ts";
 import { controlPlanePrograms } from "../lab/cluster/control-plane.ts";
 import { createCredentials } from "../lab/cluster/credentials.ts";
-import { inNamespace, runOrThrow, waitFor } from "../lab/host/run.ts";
+import { inNamespace, runOrThrow, waitFor, writeScript } from "../lab/host/run.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
 import { outsideLink } from "../lab/plan.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
@@ -37,6 +37,8 @@ import { logDir, startDaemon } from "./processes.ts";
 import { Guest, guestPackages, packagedProgram } from "./uml.ts";
 
 const STARTUP = { timeoutMs: 240_000, everyMs: 1000 };
+/** In the guest. */
+export const NFT_INPUT_PATH = "/run/nft-input";
 
 function dnatRule(vip: string): string {
   const [program, backend] = vip.includes(":") ? ["ip6tables", BACKEND.IPv6] : ["iptables", BACKEND.IPv4];
@@ -119,6 +121,16 @@ export class GuestCluster {
       ...[this.#kubernetes, "kube-proxy", `--kubeconfig=${this.#kubeconfig}`, "--hostname-override=n1"],
       ...["--proxy-mode=ipvs", `--ipvs-strict-arp=${strictArp}`, "--conntrack-max-per-core=0"],
     ]);
+  }
+
+  /** Replaces n1's speaker with one that has avoidDeadNodes on. Its `nft` only appends its input to NFT_INPUT_PATH. */
+  async startSteeringSpeaker(): Promise<void> {
+    const bin = join(this.#directory, "nft-recorder");
+    writeScript(join(bin, "nft"), `#!/bin/sh\nexec /bin/cat >>${NFT_INPUT_PATH}\n`);
+    await this.guest.stop("speaker");
+    await this.guest.shell(`: >${NFT_INPUT_PATH}`);
+    const flags = ["--node-name=n1", "--avoid-dead-nodes=true"];
+    await this.guest.start("speaker", ["env", `PATH=${bin}`, ...this.#berthCommand("speaker"), ...flags]);
   }
 
   async #startDaemon(host: Host | "core", name: string, argv: readonly string[]): Promise<void> {

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
 import { ROUND_MS, ROUNDS } from "../../speaker/layer2/outgoing/announcer.ts";
+import { renderDelete } from "../../speaker/nftables/rules.ts";
 import { waitFor } from "../lab/host/run.ts";
 import { captureAnnouncements, pingGuest, replyingMacs, servingNode } from "./client.ts";
-import { GuestCluster } from "./cluster.ts";
+import { GuestCluster, NFT_INPUT_PATH } from "./cluster.ts";
 import {
   addAddressesScript,
   addressesOf,
@@ -240,7 +241,7 @@ describe("a bond with a VLAN on top", () => {
   });
 });
 
-// This comes last, because kube-proxy stays on n1.
+// These come last, because kube-proxy stays on n1.
 test("kube-proxy in IPVS mode is reported without strictARP, and serves traffic with it", async () => {
   const proxyStartMs = 240_000;
   await connect("single");
@@ -255,4 +256,30 @@ test("kube-proxy in IPVS mode is reported without strictARP, and serves traffic 
   await pinTo("n1");
   await expectServedBy(["n1"], VIPS, proxyStartMs);
   await expectRepliesFrom(["n1"], VIPS);
+});
+
+// This uses the kube-proxy of the previous test.
+test("with IPVS, avoidDeadNodes reports why it cannot work, writes no rules, and addresses still fail over", async () => {
+  await cluster.startSteeringSpeaker();
+  const readWarnings = () => cluster.kubectl(["get", "events", "-A", "--field-selector=reason=NftablesUnavailable"]);
+  await eventually(async () => expect(await readWarnings()).toMatch(/avoidDeadNodes does not work: .* uses IPVS/));
+
+  await moveTo("n2");
+  // Make n1 the only standby.
+  await patchPools({ nodeSelector: { matchExpressions: [{ key: "name", operator: "NotIn", values: ["n3"] }] } });
+  await sleep(4000);
+  expect(await holders(VIPS)).toMatchObject(VIPS.map(() => ({ node: "n2" })));
+  const setLinks = (state: "up" | "down") =>
+    cluster.shell("n2", SEGMENTS.map((segment) => `ip link set port-${segment} ${state}`).join("\n"));
+  await setLinks("down");
+  await expectServedBy(["n1"], VIPS);
+  await expectRepliesFrom(["n1"], VIPS);
+
+  await setLinks("up");
+  await patchPools({ nodeSelector: null });
+  await moveTo("n1");
+  await removeVlanFromPort();
+  await expectServedBy(NATIVE_NODES, VLAN_VIPS);
+  // Any speaker with NET_ADMIN deletes the unused tables of keepConnections when it starts.
+  expect(await cluster.shell("n1", `cat ${NFT_INPUT_PATH}`)).toBe(renderDelete(4) + renderDelete(6));
 });
