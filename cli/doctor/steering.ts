@@ -9,7 +9,7 @@ import { type Finding, skipped } from "./finding.ts";
 import { listRunningSpeakers } from "./speakers.ts";
 
 const RECOMMENDATION =
-  "To keep new connections away from a dead node's pods, turn on avoidDeadNodes with the Helm value speaker.avoidDeadNodes=true, or see deploy/optional/avoid-dead-nodes-patch.yaml";
+  "To keep new connections away from a dead node's pods, turn on avoidDeadNodes with the Helm value speaker.avoidDeadNodes=true or the manifest deploy/recommended/berth.yaml";
 
 /** @param hasOtherDataPlane Whether anything suggests that kube-proxy is bypassed, or uses IPVS. */
 export function checkSteering(snapshot: Snapshot, hasOtherDataPlane: boolean): readonly Finding[] {

@@ -1,5 +1,5 @@
-# Keeps new connections away from a dead node's pods (docs/announcing.md#pods-on-a-dead-node). Helm users set
-# speaker.avoidDeadNodes instead. This is a patch, not a manifest:
+# Keeps new connections away from a dead node's pods (docs/announcing.md#pods-on-a-dead-node). deploy/recommended/berth.yaml
+# already includes it, and Helm users set speaker.avoidDeadNodes instead. This is a patch, not a manifest:
 #
 #   kubectl apply -f deploy/optional/avoid-dead-nodes.yaml
 #   kubectl -n berth-system patch daemonset berth-speaker --patch-file deploy/optional/avoid-dead-nodes-patch.yaml

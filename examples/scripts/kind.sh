@@ -9,7 +9,7 @@ apiVersion: kind.x-k8s.io/v1alpha4
 nodes: [{ role: control-plane }, { role: worker }, { role: worker }]
 END
 kind load image-archive build/image/berth.tar
-kubectl apply -f deploy/berth.yaml
+kubectl apply -f deploy/recommended/berth.yaml
 kubectl -n berth-system rollout status daemonset/berth-speaker
 # Docker allocates from the start of its subnet, so the pool uses higher addresses.
 node=$(docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' kind-control-plane)

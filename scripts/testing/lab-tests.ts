@@ -84,7 +84,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   steering: 220,
   "steering-live-pods": 560,
   ui: 90,
-  uninstall: 130,
+  uninstall: 190,
   /** Includes the time to build the image of the latest Berth release, which the test updates from. */
   update: 480,
   /** The same for the first two releases, and for those in between. */

@@ -13,7 +13,7 @@ export async function turnOnAvoidDeadNodes(berth: Berth): Promise<void> {
   await berth.ready();
 }
 
-/** Turns the setting on or off as the manual says, and waits until that has taken effect on every node. */
+/** Turns the setting on or off as the patch's comment says, and waits until that has taken effect on every node. */
 export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void> {
   if (on) await turnOnAvoidDeadNodes(berth);
   else if ((await berth.kubectl("get", ...daemonSet, "-o", "jsonpath={.spec}")).includes("BERTH_AVOID_DEAD_NODES")) {

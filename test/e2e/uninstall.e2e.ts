@@ -1,8 +1,10 @@
 /** Tests that Berth can be uninstalled with one command at any time, as docs/install.md says. */
 import { readFile } from "node:fs/promises";
 import { beforeAll, describe, expect, test } from "@jest/globals";
+import { recommendedManifestPath } from "../../scripts/deploy/manifest.ts";
 import { runOrThrow } from "../lab/host/run.ts";
 import { sourceDir } from "../lab/paths.ts";
+import { steeringReport } from "./avoid-dead-nodes.ts";
 import { berthNamespace, manifestPath, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool, namespace } from "./manifests.ts";
@@ -82,5 +84,29 @@ describe("removing Berth", () => {
     await berth.apply(POOL);
     await berth.expectReachable(before);
     expect(await shop.address("b")).toBe(before);
+  }, 400_000);
+
+  test("the recommended manifest turns avoidDeadNodes on, the plain one turns it off, and an uninstall leaves nothing", async () => {
+    await remove();
+    await berth.kubectl("apply", "-f", recommendedManifestPath);
+    await berth.ready();
+    await berth.apply(POOL);
+    await lab.eventually("every speaker to be able to steer", async () => {
+      for (const { name } of lab.nodes) expect(await steeringReport(berth, name)).toMatchObject({ isWorking: true });
+    });
+    await berth.expectReachable(await shop.address("b"));
+
+    await berth.kubectl("apply", "-f", manifestPath);
+    const daemonSet = await berth.kubectl(
+      "-n",
+      berthNamespace,
+      "get",
+      "daemonset/berth-speaker",
+      "-o=jsonpath={.spec}",
+    );
+    expect(daemonSet).not.toMatch(/NET_ADMIN|AVOID_DEAD_NODES/);
+    await berth.ready();
+    await berth.kubectl("delete", "--ignore-not-found", "-f", recommendedManifestPath, "--timeout=60s");
+    expect(await berth.kubectl("get", "clusterrole,clusterrolebinding", "-o", "name")).not.toContain("berth-avoid");
   }, 400_000);
 });
