@@ -95,14 +95,14 @@ describe("a release", () => {
   test("installs without a registry: the archive is imported on every node", async () => {
     const command = documented("ctr -n k8s.io image import dist/berth-image-1.2.3.tar");
     await onEveryNode((node) => ctr(node, ...command));
-    await serves("kubectl apply -f dist/berth.yaml", "image");
+    await serves("kubectl apply -f dist/berth-recommended.yaml", "image");
   }, 400_000);
 
   test("installs from a registry, by the digest that it serves", async () => {
     const command = `skopeo copy --all --preserve-digests oci-archive:dist/berth-image-1.2.3.tar docker://${EXAMPLE}:1.2.3`;
     expect(await registry.skopeo(...documented(command), "--dest-tls-verify=false")).toMatchObject({ code: 0 });
     // A node knows the registry's digest only for an image that it pulled.
-    await serves("kubectl apply -f dist/berth-registry.yaml", "imageID");
+    await serves("kubectl apply -f dist/berth-recommended-registry.yaml", "imageID");
   }, 400_000);
 
   test("installs the chart from a registry, with the image that the previous test pushed", async () => {
