@@ -22,3 +22,12 @@ export function announcingNode(berth: Berth, address: string): Promise<string> {
   };
   return lab.waitFor(`one node to announce ${address}`, probe, { timeoutMs: 90_000 });
 }
+
+/** A node that has just returned may not see the hand-over in time, and the previous holder then takes the address back. */
+export async function moveAndConfirm(berth: Berth, address: string, node: string): Promise<void> {
+  const isAnnounced = async () => {
+    await moveAddress(berth, address, node);
+    return (await announcingNode(berth, address)) === node;
+  };
+  await berth.lab.waitUntil(`${node} to announce ${address}`, isAnnounced, { timeoutMs: 120_000 });
+}

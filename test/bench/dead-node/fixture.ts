@@ -3,7 +3,7 @@
 import { setAvoidDeadNodes, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
 import { type Berth, MARK_PODS, target } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
-import { moveAddress } from "../../e2e/move.ts";
+import { moveAndConfirm } from "../../e2e/move.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
@@ -117,7 +117,7 @@ class DeadNodeFixture {
     };
     const holder = this.#row.victim === "other" ? (survivors[0] ?? "") : victim;
     if (this.#router !== undefined) await this.#untilRouted(this.#router, cluster, local);
-    else await Promise.all(Object.values(addresses).map((address) => moveAddress(berth, address, holder)));
+    else await Promise.all(Object.values(addresses).map((address) => moveAndConfirm(berth, address, holder)));
     const client = this.#router === undefined ? "c1" : "remote";
     await Promise.all(Object.values(addresses).map((address) => berth.waitUntilReachable(client, target(address))));
     this.#areWatchesDown = downMs > WATCHES_SURVIVE_MS;
