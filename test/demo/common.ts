@@ -1,5 +1,6 @@
 /** The steps and the output that the demos share. */
-import { setAvoidDeadNodes } from "../e2e/avoid-dead-nodes.ts";
+import { recommendedManifestPath } from "../../scripts/deploy/manifest.ts";
+import { untilAvoidDeadNodesIs } from "../e2e/avoid-dead-nodes.ts";
 import { Berth, target } from "../e2e/berth.ts";
 import { attach, type Lab, startLab } from "../lab/lab.ts";
 import { ownershipOf, readState } from "../lab/state.ts";
@@ -39,9 +40,9 @@ async function startOrAttachLab(): Promise<Lab> {
 
 export async function installBerth(): Promise<Berth> {
   const berth = new Berth(await startOrAttachLab());
-  log("installing Berth: loading its image on every node, applying deploy/berth.yaml and turning on avoidDeadNodes");
-  await berth.install();
-  await setAvoidDeadNodes(berth, true);
+  log("installing Berth: loading its image on every node, then applying deploy/recommended/berth.yaml");
+  await berth.install(recommendedManifestPath);
+  await untilAvoidDeadNodesIs(berth, true);
   log("Berth is ready: two controllers, and a speaker on every node");
   return berth;
 }

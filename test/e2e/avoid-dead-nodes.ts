@@ -20,6 +20,10 @@ export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void
     await berth.setSpeakerEnv("BERTH_AVOID_DEAD_NODES-");
     await berth.kubectl("delete", "--ignore-not-found", "-f", permissions);
   }
+  await untilAvoidDeadNodesIs(berth, on);
+}
+
+export async function untilAvoidDeadNodesIs(berth: Berth, on: boolean): Promise<void> {
   const hasTakenEffect = async () => {
     const reports = await Promise.all(berth.lab.nodes.map(({ name }) => steeringReport(berth, name)));
     if (reports.some((report) => (report?.isWorking ?? false) !== on)) throw new Error(JSON.stringify(reports));

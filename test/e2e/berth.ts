@@ -54,9 +54,9 @@ export class Berth {
    * any test or benchmark runs with keepConnections and answerPing, and with BERTH_LAB_MARK_PODS=true with
    * markPodsNotReady.
    */
-  async install(): Promise<void> {
+  async install(path = manifestPath): Promise<void> {
     await this.lab.loadImage(archivePath);
-    await this.lab.apply(manifestPath);
+    await this.lab.apply(path);
     await this.ready();
     if (process.env["BERTH_LAB_NFTABLES"] === "true") await this.enableNftables();
     if (MARK_PODS) await this.setMarkPods(true);
