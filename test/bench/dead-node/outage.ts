@@ -12,7 +12,14 @@ import type { Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
 import { Clients } from "./clients.ts";
 import type { NodeFault } from "./faults.ts";
-import { countFailures, type Failures, type FaultTimes, resumedAfterMs, successStreakMs } from "./requests.ts";
+import {
+  countFailures,
+  describeFailures,
+  type Failures,
+  type FaultTimes,
+  resumedAfterMs,
+  successStreakMs,
+} from "./requests.ts";
 
 /** The Deployment behind the Services. */
 export const BACKENDS = "backends";
@@ -52,6 +59,8 @@ interface OutageResult<Name extends string> {
   /** From the fault until the last UDP flow, and the last TCP connection, had a reply from another pod; or 0. */
   readonly udpMs: number;
   readonly resetMs: number;
+  /** Describes the first requests that failed after the return. */
+  readonly errorsAfterReturn: readonly string[];
 }
 
 function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: number): Promise<true> {
@@ -126,7 +135,18 @@ export async function measureOutage<Name extends string = never>(
     const [udpMs = 0, resetMs = 0] = [udp, streams].map((flows) =>
       Math.max(0, ...flows.map(({ results }) => resumedAfterMs(results, victim, times.beforeMs))),
     );
-    return { failures: Object.fromEntries(entries), reconnectedAt, returnMs, nodeReadyMs, udpMs, resetMs };
+    const errorsAfterReturn = [...named].flatMap(([name, { results }]) =>
+      describeFailures(results, reconnectedAt).map((text) => `${name}: ${text}`),
+    );
+    return {
+      failures: Object.fromEntries(entries),
+      reconnectedAt,
+      returnMs,
+      nodeReadyMs,
+      udpMs,
+      resetMs,
+      errorsAfterReturn,
+    };
   } finally {
     await clients.stop();
   }

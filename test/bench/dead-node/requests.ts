@@ -5,6 +5,7 @@ import type { ConnectResult } from "../../lab/network/spawned.ts";
 const SLOW_MS = 500;
 /** While kube-proxy uses a dead pod, at least a third of the requests fail, so a second without one means it has stopped. */
 const RECOVERED_MS = 1_000;
+const DESCRIBED_MAX = 3;
 
 /** Since the Unix epoch. */
 export interface FaultTimes {
@@ -62,4 +63,14 @@ export function successStreakMs(results: readonly ConnectResult[]): number {
 export function resumedAfterMs(results: readonly ConnectResult[], deadNode: string, faultMs: number): number {
   const replies = results.filter(({ ok, node }) => ok && node !== deadNode);
   return Math.min(...replies.map(({ startMs, latencyMs }) => startMs + latencyMs)) - faultMs;
+}
+
+/** Describes the first few failed requests that started at or after `fromMs`, with times since then. */
+export function describeFailures(results: readonly ConnectResult[], fromMs: number): readonly string[] {
+  return results
+    .filter(({ ok, startMs }) => !ok && startMs >= fromMs)
+    .slice(0, DESCRIBED_MAX)
+    .map(
+      ({ error, startMs, latencyMs }) => `${error} at ${Math.round(startMs - fromMs)} + ${Math.round(latencyMs)} ms`,
+    );
 }

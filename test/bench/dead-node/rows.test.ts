@@ -23,6 +23,7 @@ const good = {
   nodeReadyMs: 0,
   udpMs: 0,
   resetMs: 0,
+  errorsAfterReturn: [],
   marks: 1,
   wrongMarks: [],
 };

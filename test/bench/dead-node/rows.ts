@@ -46,6 +46,7 @@ export interface DeadNodeResult {
   readonly nodeReadyMs: number;
   readonly udpMs: number;
   readonly resetMs: number;
+  readonly errorsAfterReturn: readonly string[];
   /** How often the controller marked a pod as not ready. */
   readonly marks: number;
   readonly wrongMarks: readonly string[];
@@ -157,7 +158,8 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
   ];
 }
 
-export function formatResult({ failures, returnMs, nodeReadyMs, udpMs, resetMs, marks }: DeadNodeResult): string {
+export function formatResult(result: DeadNodeResult): string {
+  const { failures, returnMs, nodeReadyMs, udpMs, resetMs, marks, errorsAfterReturn } = result;
   const services = Object.entries(failures).map(([name, one]) => {
     const [outageMs, lastMs, slowestMs] = [one.outageMs, one.lastFailedMs, one.slowestMs].map(Math.round);
     const failed = `${one.failed} of ${one.sent} failed (${one.failedInFlight} in flight) for ${outageMs} ms, the last at ${lastMs} ms`;
@@ -165,5 +167,5 @@ export function formatResult({ failures, returnMs, nodeReadyMs, udpMs, resetMs, 
   });
   const recovery = `the Node was Ready after ${nodeReadyMs} ms, and the pod served after ${Math.round(returnMs)} ms`;
   const flows = udpMs > 0 ? [`UDP resumed after ${Math.round(udpMs)} ms, and TCP after ${Math.round(resetMs)} ms`] : [];
-  return [...services, ...flows, `${marks} marked`, recovery].join("; ");
+  return [...services, ...flows, `${marks} marked`, recovery, ...errorsAfterReturn].join("; ");
 }
