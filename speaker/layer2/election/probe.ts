@@ -3,7 +3,7 @@
  * come from the holder, from another peer, or from a foreign host.
  */
 import { rankOf } from "../candidates/order.ts";
-import { cutOffFromMs, isKubeletRenewing } from "../peers/cut-off.ts";
+import { cutOffFromMs, isKubeletRenewing, mayBeReconnecting } from "../peers/cut-off.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
@@ -86,10 +86,10 @@ function findHolderReply(context: ElectionContext, replies: readonly string[]): 
 }
 
 /** Asks whether the kubelet still renews on each Ready node that replied although its speaker's Lease has expired. */
-function checkKubelets({ view, effects }: ElectionContext, peerMacs: readonly string[]): void {
+function checkKubelets({ view, effects, now }: ElectionContext, peerMacs: readonly string[]): void {
   for (const mac of peerMacs) {
     const peer = view.peers.get(view.macOwners.get(mac) ?? "");
-    if (peer?.lease === "expired" && peer.node?.ready === true)
+    if (peer?.lease === "expired" && peer.node?.ready === true && !mayBeReconnecting(view.peerLeases, peer.name, now))
       effects.push({ type: "read-kubelet-lease", node: peer.name });
   }
 }

@@ -2,6 +2,7 @@
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { PeersState } from "../../lease/peer-leases.ts";
 import type { ProbeRequest } from "../outgoing/prober.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
@@ -130,8 +131,9 @@ export interface SpeakerView {
   /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly peers: Peers;
-  /** Consulted only when a probe returns, so a change need not run the elections. */
+  /** These two are consulted only when a probe returns, so a change need not run the elections. */
   readonly kubeletChecks: KubeletChecks;
+  readonly peerLeases: PeersState;
   /**
    * By local interface, the name of its L2 segment, as published in this node's Lease. Nodes that reach each other on a
    * segment derive the same name for it.

@@ -96,7 +96,7 @@ export function runElections(
     changes.wakeTimes.set(name, result.wakeAt === Number.POSITIVE_INFINITY ? undefined : result.wakeAt);
   }
   const brokenPaths = onDeclaredUnreachable(state, sink.declaredUnreachableBy, now);
-  const { kubeletChecks, toRead } = requestKubeletReads(state, sink.kubeletsToCheck, now);
+  const { kubeletChecks, toRead } = requestKubeletReads(state.kubeletChecks, sink.kubeletsToCheck, now);
   for (const node of toRead) effects.push({ type: "read-kubelet-lease", node });
   const { lastId: lastProbeId, probes } = probeRegistry;
   const updated = { ...applyChanges(state, changes), inTransition, brokenPaths, kubeletChecks, lastProbeId, probes };

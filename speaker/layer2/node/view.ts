@@ -1,4 +1,5 @@
 /** Builds the SpeakerView, the node-wide state that every election reads. */
+import { initialPeers } from "../../lease/peer-leases.ts";
 import type { SpeakerView } from "../election/types.ts";
 import type { SpeakerState } from "./state.ts";
 
@@ -17,6 +18,7 @@ export function initialView(node: string, instance: string): SpeakerView {
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map(),
     kubeletChecks: new Map(),
+    peerLeases: initialPeers(node, 0),
     segments: {},
     connectivity: new Map(),
     macOwners: new Map(),
@@ -50,6 +52,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     leavingPublishedMs: shutdown?.kind === "handing-over" ? shutdown.leavingPublishedMs : Number.NEGATIVE_INFINITY,
     peers: state.peers,
     kubeletChecks: state.kubeletChecks,
+    peerLeases: state.peerLeases,
     segments: state.segments,
     connectivity: state.connectivity,
     macOwners: state.macOwners,

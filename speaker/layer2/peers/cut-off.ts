@@ -42,14 +42,12 @@ export type KubeletChecks = ReadonlyMap<string, KubeletCheck>;
 
 /** Returns those of `nodes` whose kubelet's Lease must be read now. */
 export function requestKubeletReads(
-  { kubeletChecks, peerLeases }: { readonly kubeletChecks: KubeletChecks; readonly peerLeases: PeersState },
+  kubeletChecks: KubeletChecks,
   nodes: ReadonlySet<string>,
   now: number,
 ): { readonly kubeletChecks: KubeletChecks; readonly toRead: readonly string[] } {
   const toRead = [...nodes].filter(
-    (node) =>
-      now >= (kubeletChecks.get(node)?.requestedMs ?? Number.NEGATIVE_INFINITY) + READ_INTERVAL_MS &&
-      !mayBeReconnecting(peerLeases, node, now),
+    (node) => now >= (kubeletChecks.get(node)?.requestedMs ?? Number.NEGATIVE_INFINITY) + READ_INTERVAL_MS,
   );
   if (toRead.length === 0) return { kubeletChecks, toRead };
   const requested = toRead.map((node) => [node, { ...kubeletChecks.get(node), requestedMs: now }] as const);
@@ -57,7 +55,7 @@ export function requestKubeletReads(
 }
 
 /** Whether this node has only just started or regained the API server, and has not seen the peer renew since. */
-function mayBeReconnecting({ peers, countFromMs }: PeersState, node: string, now: number): boolean {
+export function mayBeReconnecting({ peers, countFromMs }: PeersState, node: string, now: number): boolean {
   // A renewal that arrives together with this node's first one may date from before the outage.
   const hasRenewed = (peers.get(node)?.changedMs ?? countFromMs) > countFromMs + WATCH_LAG_MAX_MS;
   return !hasRenewed && now < countFromMs + RECONNECT_MS;

@@ -7,6 +7,7 @@ import { initialAddressState } from "../../../../speaker/layer2/election/state.t
 import { type ElectionStep, stepElection } from "../../../../speaker/layer2/election/step.ts";
 import type { Effect, Input, SpeakerView } from "../../../../speaker/layer2/election/types.ts";
 import type { Peer } from "../../../../speaker/layer2/peers/peers.ts";
+import { initialPeers } from "../../../../speaker/lease/peer-leases.ts";
 import { nodeObject } from "../../../sim/world/objects.ts";
 
 export const NOW = 100_000;
@@ -62,6 +63,7 @@ export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map([..."bc"].map((name) => [name, createPeer(name)])),
     kubeletChecks: new Map(),
+    peerLeases: initialPeers("a", 0),
     segments: {},
     connectivity: new Map(),
     verdicts: new Map(),
