@@ -4,6 +4,7 @@
  */
 import { rankOf } from "../candidates/order.ts";
 import { cutOffFromMs, isKubeletRenewing, mayBeReconnecting } from "../peers/cut-off.ts";
+import type { Peer } from "../peers/peers.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
@@ -51,10 +52,10 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   }
   const holderMac = findHolderReply(context, result.replies);
   if (holderMac !== undefined) {
-    // The holder's speaker is alive and has only lost the API server. Do not move the address while its Node is Ready,
+    // The holder's speaker is alive and has only lost the API server. Do not move the address while it may recover,
     // unless its kubelet still reaches the API server. Probe it again every `cutOffRetryMs`.
     const peer = context.view.peers.get(state.record?.node ?? "");
-    if (peer?.node?.ready === true) {
+    if (peer !== undefined && mayRecover(context, peer)) {
       if (mayReplaceCutOffHolder(context, peer.name)) takeOverAfterProbe(context, "holder-speaker-cut-off");
       // A switch may reply to broadcasts on the holder's behalf, as EVPN fabrics and access points do. They forward
       // unicast, so confirm with a probe to the holder's MAC.
@@ -85,11 +86,28 @@ function findHolderReply(context: ElectionContext, replies: readonly string[]): 
   return replies.find((mac) => mac === record.mac || context.view.macOwners.get(mac) === record.node);
 }
 
+/**
+ * Whether a peer that has stopped renewing its Lease may still regain the API server. A NotReady Node suggests that it
+ * will not, but only once the peer has had time to reconnect. It gets that time only if it could then keep the address.
+ * With externalTrafficPolicy Local, for example, a NotReady node has no endpoints and would withdraw on reconnecting.
+ */
+function mayRecover(context: ElectionContext, { name, node }: Peer): boolean {
+  if (node?.ready === true) return true;
+  return context.placement.exclusionOf(name) === "speaker-lease-expired" && isInReconnectGrace(context, name);
+}
+
+function isInReconnectGrace(context: ElectionContext, node: string): boolean {
+  const { connectivity, peerLeases } = context.view;
+  const linkUpMs = connectivity.get(ownCandidate(context)?.interface ?? "")?.sinceMs ?? Number.NEGATIVE_INFINITY;
+  return mayBeReconnecting(peerLeases, node, linkUpMs, context.now);
+}
+
 /** Asks whether the kubelet still renews on each Ready node that replied although its speaker's Lease has expired. */
-function checkKubelets({ view, effects, now }: ElectionContext, peerMacs: readonly string[]): void {
+function checkKubelets(context: ElectionContext, peerMacs: readonly string[]): void {
+  const { view, effects } = context;
   for (const mac of peerMacs) {
     const peer = view.peers.get(view.macOwners.get(mac) ?? "");
-    if (peer?.lease === "expired" && peer.node?.ready === true && !mayBeReconnecting(view.peerLeases, peer.name, now))
+    if (peer?.lease === "expired" && peer.node?.ready === true && !isInReconnectGrace(context, peer.name))
       effects.push({ type: "read-kubelet-lease", node: peer.name });
   }
 }
@@ -108,14 +126,14 @@ function mayReplaceCutOffHolder(context: ElectionContext, holder: string): boole
 }
 
 /**
- * Whether the peer with this MAC may rightly be announcing the address. One with an expired Lease does not count if its
- * Node is not Ready or its speaker is cut off. It cannot read the record and stops only when it sees another node
+ * Whether the peer with this MAC may rightly be announcing the address. One with an expired Lease does not count if it
+ * is unlikely to recover or its speaker is cut off. It cannot read the record and stops only when it sees another node
  * announce, so waiting for it to stop would never end.
  */
 function couldBeHolder(context: ElectionContext, mac: string): boolean {
   const peer = context.view.peers.get(context.view.macOwners.get(mac) ?? "");
   if (peer === undefined || context.now >= cutOffFromMs(context.view.kubeletChecks.get(peer.name))) return false;
-  return peer.lease === "fresh" || peer.node?.ready === true;
+  return peer.lease === "fresh" || mayRecover(context, peer);
 }
 
 /**

@@ -10,7 +10,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
 interface InterfaceConnectivity {
   /** Whether any host replies on the interface; undefined until that is known. */
   readonly connected: boolean | undefined;
-  /** When probing began on the interface. */
+  /** When probing began on the interface. It begins again when the interface regains its carrier. */
   readonly sinceMs: number;
   /** When the last reply arrived; meaningful once `connected` is false. -Infinity if there never was one. */
   readonly lastReplyMs: number;

@@ -54,11 +54,23 @@ export function requestKubeletReads(
   return { kubeletChecks: new Map([...kubeletChecks, ...requested]), toRead };
 }
 
-/** Whether this node has only just started or regained the API server, and has not seen the peer renew since. */
-export function mayBeReconnecting({ peers, countFromMs }: PeersState, node: string, now: number): boolean {
+/**
+ * Whether this node has only just started, regained the API server or regained its carrier (at `linkUpMs`), and has not
+ * seen the peer renew since.
+ *
+ * The carrier counts because the only API server may run on this node. This speaker then notices no outage while the
+ * cable is out, but all other Leases expire and all other Nodes turn NotReady.
+ */
+export function mayBeReconnecting(
+  { peers, countFromMs }: PeersState,
+  node: string,
+  linkUpMs: number,
+  now: number,
+): boolean {
+  const sinceMs = Math.max(countFromMs, linkUpMs);
   // A renewal that arrives together with this node's first one may date from before the outage.
-  const hasRenewed = (peers.get(node)?.changedMs ?? countFromMs) > countFromMs + WATCH_LAG_MAX_MS;
-  return !hasRenewed && now < countFromMs + RECONNECT_MS;
+  const hasRenewed = (peers.get(node)?.changedMs ?? sinceMs) > sinceMs + WATCH_LAG_MAX_MS;
+  return !hasRenewed && now < sinceMs + RECONNECT_MS;
 }
 
 /** `renewTime` is only compared with that of the previous read, so the nodes' clocks need not agree. */

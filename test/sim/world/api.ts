@@ -64,6 +64,8 @@ export class SimApi {
   readonly away = new Set<string>();
   /** Nodes in `cutOff` whose kubelet still reaches the server, because only kube-proxy's rules are missing. */
   readonly withoutProxyRules = new Set<string>();
+  /** Nodes whose kubelet does not contact the server, because it is backing off or has stopped. */
+  readonly idleKubelets = new Set<string>();
   /** When each node's kubelet last renewed its Lease. */
   readonly kubeletRenewedMs = new Map<string, number>();
   /** False with a manifest that lacks the permission. */
@@ -114,6 +116,7 @@ export class SimApi {
   }
 
   kubeletReaches(node: string): boolean {
+    if (this.idleKubelets.has(node)) return false;
     return this.reaches(node) || (this.up && this.withoutProxyRules.has(node) && !this.away.has(node));
   }
 
