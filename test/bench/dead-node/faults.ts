@@ -11,12 +11,23 @@ export interface NodeFault {
 
 /** A node that boots replies to ARP for a while before its kubelet runs. */
 const BOOT_MS = 5_000;
+/** The last two start once the API server responds, as in k3s. */
+const SERVER_PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
+/** The node may be an agent or the only server. */
 export function reboot({ lab }: Berth, node: string): NodeFault {
-  return {
-    afterPull: () => lab.wipeNode(node),
-    afterPlug: () => sleep(BOOT_MS).then(() => lab.restartNodePrograms(node)),
+  const programs = lab.servers[0]?.name === node ? SERVER_PROGRAMS.map((name) => `${name}-${node}`) : [];
+  const afterPull = async () => {
+    await Promise.all([lab.wipeNode(node), ...programs.map((name) => lab.stopProgram(name, "SIGKILL"))]);
   };
+  const afterPlug = async () => {
+    await sleep(BOOT_MS);
+    for (const name of programs.slice(0, 2)) lab.startProgram(name);
+    await lab.waitFor("the API server to be ready", () => lab.get("/version"), { timeoutMs: 60_000 });
+    for (const name of programs.slice(2)) lab.startProgram(name);
+    await lab.restartNodePrograms(node);
+  };
+  return { afterPull, afterPlug };
 }
 
 /** The node's speaker releases its Lease first. Without the kubelet, it is not started again and the pods stay ready. */

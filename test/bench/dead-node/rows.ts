@@ -126,6 +126,7 @@ export const deadNodeRows: readonly DeadNodeRow[] = [
   { ...steered("other"), name: "dead-node/steered/after-shutdown", fault: shutDownSpeaker },
   returning("5s", "holder", { downMs: 5_000 }),
   returning("reboot", "holder", { downMs: SHORT_OUTAGE_MS, fault: reboot }),
+  returning("server-reboot", "only-server", { downMs: SHORT_OUTAGE_MS, fault: reboot }),
   returning("5m", "only-server", longOutage),
   ...SERVERS.flatMap((victim) => [withoutControlPlane("default", victim), withoutControlPlane("marked", victim)]),
 ];
