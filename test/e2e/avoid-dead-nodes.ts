@@ -42,7 +42,8 @@ export async function nodesWithRules(lab: Lab): Promise<readonly string[]> {
   return lab.nodes.filter((_, index) => tables[index]?.stdout.includes("berth_steering")).map(({ name }) => name);
 }
 
+/** After a reboot, that takes a minute. */
 export function untilRulesAreGone(lab: Lab): Promise<void> {
   const areGone = async () => (await nodesWithRules(lab)).length === 0;
-  return lab.waitUntil("the steering rules to be gone", areGone, { timeoutMs: 60_000 });
+  return lab.waitUntil("the steering rules to be gone", areGone, { timeoutMs: 120_000 });
 }

@@ -85,7 +85,7 @@ export class Steering implements Protocol {
   /** A new process cannot declare a node failed that has never replied to it, so it inherits the previous one's. */
   onOwnLease(lease: SpeakerLease): void {
     if (this.#holdsLease || lease.instance === this.#options.instance || lease.instance === "") return;
-    const inherited = { sinceMs: Number.NEGATIVE_INFINITY, isConfirmed: false };
+    const inherited = { instance: "", sinceMs: Number.NEGATIVE_INFINITY, isConfirmed: false };
     for (const { node, renewTime } of readSteeringReport(lease)?.deadNodes ?? [])
       if (!this.#deadNodes.has(node)) this.#deadNodes = new Map(this.#deadNodes).set(node, { renewTime, ...inherited });
   }
@@ -163,7 +163,13 @@ export class Steering implements Protocol {
   #findAffectedPorts(deadNodes: DeadNodes, { table }: SteeringView): readonly AffectedPort[] {
     const held = new Set(table.map(({ address }) => address));
     const slicesOf = (service: string) => this.#options.watches.backendsOf(service);
-    return findAffectedPorts({ held, deadNodes, services: this.#services.list(), slicesOf });
+    return findAffectedPorts({
+      held,
+      deadNodes,
+      ruleLifetimes: this.#ruleLifetimes,
+      services: this.#services.list(),
+      slicesOf,
+    });
   }
 
   async #apply(ports: readonly AffectedPort[], steered: readonly AffectedPort[], deadNodes: DeadNodes) {

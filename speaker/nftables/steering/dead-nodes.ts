@@ -1,7 +1,8 @@
 /**
  * Decides which peers count as dead for avoidDeadNodes. The failure detector's verdict `gone` starts that, but cannot
  * end it: a verdict lapses when the node is no longer probed, and a rebooted node replies to ARP long before its pods
- * run. A node therefore stays dead until its speaker renews its Lease. Times are monotonic milliseconds.
+ * run. A node therefore stays dead until its speaker renews its Lease. If that is a new speaker, the node has probably
+ * rebooted, and its old pods may still be listed as ready. Times are monotonic milliseconds.
  */
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 
@@ -11,6 +12,11 @@ const SHORT_OUTAGE_MS = 2_900;
 const LAST_REPLY_SLACK_MS = 5_000;
 /** Monitors repeat their verdict every second, so this is the report after five seconds. */
 const CONFIRM_MS = 4_500;
+/**
+ * How long kube-proxy may go on using a pod that no longer runs. It usually takes a second. But if the dead node was a
+ * server, kube-controller-manager may first have to be elected, and kube-proxy's watch hangs or backs off.
+ */
+export const PROXY_LAG_MS = 60_000;
 
 interface Verdict {
   readonly node: string;
@@ -36,8 +42,11 @@ export interface PeerView {
 }
 
 export interface DeadNode {
-  /** The `renewTime` of its Lease when it died. */
+  /** These two are from its Lease when it died. */
   readonly renewTime: string;
+  readonly instance: string;
+  /** When a new speaker renewed the Lease. The node is then alive, but the rules that exist still avoid its pods. */
+  readonly restartedMs?: number;
   /** -Infinity if the previous speaker on this node found it dead. */
   readonly sinceMs: number;
   /**
@@ -53,28 +62,40 @@ export type DeadNodes = ReadonlyMap<string, DeadNode>;
 /** Returns `before` if nothing changed. */
 export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number): DeadNodes {
   if (before.size === 0 && view.verdicts.size === 0) return before;
-  const gone = [...view.verdicts.values()].filter(({ kind }) => kind === "gone");
   const after = new Map(before);
   for (const [node, dead] of before) {
-    const peer = view.peerLeases.peers.get(node);
-    const hasRenewed = peer !== undefined && (!peer.present || peer.lease.renewTime !== dead.renewTime);
-    const isGone = gone.some((verdict) => verdict.node === node);
-    if (hasRenewed || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) after.delete(node);
-    else if (dead.isConfirmed && !(isGone && isGoneEverywhere(view, node)))
-      after.set(node, { ...dead, isConfirmed: false });
+    const next = checkForReturn(view, node, dead, now);
+    if (next === undefined) after.delete(node);
+    else after.set(node, next);
   }
-  for (const verdict of gone) {
+  for (const verdict of view.verdicts.values().filter(({ kind }) => kind === "gone")) {
     const { node, reportedMs, lastReplyMs } = verdict;
     const peer = view.peerLeases.peers.get(node);
     if (peer?.present !== true || !verdict.actionable || mayBeAliveElsewhere(view, verdict, peer.changedMs, now))
       continue;
-    const dead = after.get(node) ?? { renewTime: peer.lease.renewTime, sinceMs: reportedMs, isConfirmed: false };
+    const [known, { renewTime, instance }] = [after.get(node), peer.lease];
+    const dead = isDead(known) ? known : { renewTime, instance, sinceMs: reportedMs, isConfirmed: false };
     const hasLasted = reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
     const confirms = !dead.isConfirmed && hasLasted && isGoneEverywhere(view, node);
     after.set(node, confirms ? { ...dead, isConfirmed: true } : dead);
   }
   const isSame = after.size === before.size && after.entries().every(([node, dead]) => before.get(node) === dead);
   return isSame ? before : after;
+}
+
+export function isDead(node: DeadNode | undefined): node is DeadNode {
+  return node !== undefined && node.restartedMs === undefined;
+}
+
+/** Returns undefined if the node's pods can be used again. */
+function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: number): DeadNode | undefined {
+  const peer = view.peerLeases.peers.get(node);
+  const isGone = view.verdicts.values().some((verdict) => verdict.node === node && verdict.kind === "gone");
+  if (peer?.present === false || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) return undefined;
+  if (dead.restartedMs !== undefined) return now < dead.restartedMs + PROXY_LAG_MS ? dead : undefined;
+  if (peer !== undefined && peer.lease.renewTime !== dead.renewTime)
+    return peer.lease.instance === dead.instance ? undefined : { ...dead, isConfirmed: false, restartedMs: now };
+  return dead.isConfirmed && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, isConfirmed: false } : dead;
 }
 
 /** A verdict covers one interface. The node may reply on another, or renew its Lease through another. */
@@ -98,6 +119,6 @@ export function nodesToAvoid(dead: DeadNodes, { peers, peerLeases }: PeerView): 
   const running = [...peers].filter(
     ([name, { isVoter, node }]) => node?.ready === true && (isVoter || known.has(name)),
   );
-  const deadCount = running.filter(([name]) => known.has(name)).length;
+  const deadCount = running.filter(([name]) => isDead(known.get(name))).length;
   return deadCount * 2 > running.length + 1 ? new Map() : known;
 }

@@ -7,11 +7,8 @@ import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import type { ServicePort } from "../../../lib/model/service.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { toDisjointRanges } from "../addresses.ts";
-import type { DeadNodes } from "./dead-nodes.ts";
+import { type DeadNodes, isDead, PROXY_LAG_MS } from "./dead-nodes.ts";
 import type { ServiceSummary } from "./services.ts";
-
-/** kube-proxy learns from its own watch that a pod is not ready, and updates its rules at most once a second. */
-const PROXY_LAG_MS = 5_000;
 
 interface Backend {
   readonly ip: string;
@@ -20,7 +17,7 @@ interface Backend {
   readonly isReady: boolean;
 }
 
-/** A port with endpoints on a dead node, and ready ones elsewhere. */
+/** A port that has endpoints on a dead node or still has a rule, and has ready endpoints elsewhere. */
 export interface AffectedPort {
   readonly family: Family;
   readonly address: string;
@@ -37,6 +34,8 @@ export interface SteeringInput {
   /** The addresses that this node announces. */
   readonly held: ReadonlySet<string>;
   readonly deadNodes: DeadNodes;
+  /** The ports that have a rule; see `planRuleLifetimes`. */
+  readonly ruleLifetimes: ReadonlyMap<string, number>;
   readonly services: readonly ServiceSummary[];
   readonly slicesOf: (service: string) => readonly SliceBackends[];
 }
@@ -54,7 +53,7 @@ export function findAffectedPorts(input: SteeringInput): readonly AffectedPort[]
 }
 
 function planPort(
-  { deadNodes, slicesOf }: SteeringInput,
+  { deadNodes, ruleLifetimes, slicesOf }: SteeringInput,
   service: ServiceSummary,
   address: string,
   port: ServicePort,
@@ -62,24 +61,33 @@ function planPort(
   if (!service.isSteerable || port.protocol === "SCTP") return undefined;
   const family = familyOf(address);
   const slices = slicesOf(service.key);
-  if (!slices.some(({ endpoints }) => endpoints.some(({ node }) => deadNodes.has(node)))) return undefined;
-  const backends = backendsOf(withoutReusedIps(slices, deadNodes), port, family);
-  const dead = backends.filter(({ node }) => deadNodes.has(node));
-  const live = backends.filter(({ node, isReady }) => isReady && !deadNodes.has(node));
+  const isOnDeadNode = ({ node }: { readonly node: string }) => isDead(deadNodes.get(node));
+  const id = { address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port } as const;
+  const hasRule = ruleLifetimes.has(portKey(id));
+  if (!hasRule && !slices.some(({ endpoints }) => endpoints.some(isOnDeadNode))) return undefined;
+  const backends = backendsOf(withoutReusedIps(slices, isOnDeadNode), port, family);
+  const dead = backends.filter(isOnDeadNode);
+  const ready = backends.filter((backend) => backend.isReady && !isOnDeadNode(backend));
+  // Pods on a node that has just restarted may be listed from before, so they are the last resort.
+  const trusted = ready.filter(({ node }) => !deadNodes.has(node));
+  const live = trusted.length > 0 ? trusted : ready;
   // Whether ranges of only the other family restrict this one is kube-proxy's decision.
   const ranges = service.sourceRanges?.filter((range) => familyOf(range) === family);
   const sources = ranges && toDisjointRanges(ranges);
-  if (dead.length === 0 || live.length === 0 || sources?.length === 0) return undefined;
-  return { family, address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port, sources, live, dead };
+  if ((dead.length === 0 && !hasRule) || live.length === 0 || sources?.length === 0) return undefined;
+  return { family, ...id, sources, live, dead };
 }
 
 /** A dead node starts no pods, so an IP that is also listed on another node has been given to a pod there. */
-function withoutReusedIps(slices: readonly SliceBackends[], deadNodes: DeadNodes): readonly SliceBackends[] {
-  const elsewhere = slices.flatMap(({ endpoints }) => endpoints).filter(({ node }) => !deadNodes.has(node));
+function withoutReusedIps(
+  slices: readonly SliceBackends[],
+  isOnDeadNode: (endpoint: { readonly node: string }) => boolean,
+): readonly SliceBackends[] {
+  const elsewhere = slices.flatMap(({ endpoints }) => endpoints).filter((one) => !isOnDeadNode(one));
   const ips = new Set(elsewhere.map(({ ip }) => ip));
   return slices.map(({ ports, endpoints }) => ({
     ports,
-    endpoints: endpoints.filter(({ ip, node }) => !deadNodes.has(node) || !ips.has(ip)),
+    endpoints: endpoints.filter((one) => !isOnDeadNode(one) || !ips.has(one.ip)),
   }));
 }
 

@@ -1,7 +1,7 @@
 /** Which nodes the speakers steer around with avoidDeadNodes. */
 import { describe, expect, test } from "@jest/globals";
 import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
-import { nodesToAvoid } from "../../../speaker/nftables/steering/dead-nodes.ts";
+import { isDead, nodesToAvoid } from "../../../speaker/nftables/steering/dead-nodes.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { allViolations, FOR_LONG_MS, firstSeeds, heldBy, runUntil, settledCluster } from "../fixtures.ts";
@@ -17,7 +17,9 @@ const settled = (options: Partial<ClusterOptions>) =>
 /** The nodes that a node's speaker avoids. With `onlyConfirmed`, those whose pods' connections it would reset. */
 function avoidedBy(cluster: Cluster, node: string, onlyConfirmed = false): readonly string[] {
   return (cluster.processes.get(node) ?? []).flatMap(({ deadNodes, state }) =>
-    [...nodesToAvoid(deadNodes, state)].filter(([, dead]) => dead.isConfirmed || !onlyConfirmed).map(([name]) => name),
+    [...nodesToAvoid(deadNodes, state)]
+      .filter(([, dead]) => (onlyConfirmed ? dead.isConfirmed : isDead(dead)))
+      .map(([name]) => name),
   );
 }
 

@@ -21,7 +21,7 @@ const withoutLease = (view: PeerView) => ({
 
 describe("a node becomes dead", () => {
   test("with an actionable verdict that it is gone", () => {
-    expect([...DEAD]).toEqual([["n3", { renewTime: "t0", sinceMs: 1_000, isConfirmed: false }]]);
+    expect([...DEAD]).toEqual([["n3", { renewTime: "t0", instance: "old/1", sinceMs: 1_000, isConfirmed: false }]]);
     expect(updateDeadNodes(DEAD, GONE, 1_500)).toBe(DEAD);
   });
 
@@ -94,7 +94,7 @@ test("a node that misses its renewals is confirmed only while it is gone on ever
 describe("nodesToAvoid", () => {
   const avoided = (view: PeerView, ...names: readonly string[]) => [
     ...nodesToAvoid(
-      new Map(names.map((name) => [name, { renewTime: "t0", sinceMs: 0, isConfirmed: false }])),
+      new Map(names.map((name) => [name, { renewTime: "t0", instance: "", sinceMs: 0, isConfirmed: false }])),
       view,
     ).keys(),
   ];

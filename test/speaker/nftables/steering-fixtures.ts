@@ -30,10 +30,10 @@ export function healthyView(nodes = 3): PeerView {
   return names.reduce<PeerView>((before, name) => withRenewal(before, name, 0), view);
 }
 
-export function withRenewal<View extends PeerView>(view: View, node: string, atMs: number): View {
+export function withRenewal<View extends PeerView>(view: View, node: string, atMs: number, instance?: string): View {
   return {
     ...view,
-    peerLeases: stepPeers(view.peerLeases, { type: "lease", lease: lease(node, `t${atMs}`) }, atMs).state,
+    peerLeases: stepPeers(view.peerLeases, { type: "lease", lease: lease(node, `t${atMs}`, {}, instance) }, atMs).state,
   };
 }
 

@@ -9,7 +9,7 @@ import {
 import { summariseService } from "../../../speaker/nftables/steering/services.ts";
 import { service, slice, VIP, VIP6 } from "./steering-fixtures.ts";
 
-const deadNodes = (isConfirmed = false) => new Map([["n3", { renewTime: "", sinceMs: 0, isConfirmed }]]);
+const deadNodes = (isConfirmed = false) => new Map([["n3", { renewTime: "", instance: "", sinceMs: 0, isConfirmed }]]);
 const PODS = ["10.1.0.1 n1", "10.3.0.1 n3"];
 const DUAL_STACK = [slice(PODS), slice(["fd01:0::1 n1", "fd03::1 n3"])];
 const BOTH_ADDRESSES = [{ ip: VIP }, { ip: VIP6 }];
@@ -19,6 +19,7 @@ function plan(services = [service()], slices = [slice(PODS)]) {
   return findAffectedPorts({
     held: new Set([VIP, VIP6]),
     deadNodes: deadNodes(),
+    ruleLifetimes: new Map(),
     services: summaries,
     slicesOf: () => slices,
   });
@@ -135,11 +136,11 @@ describe("findAffectedPorts", () => {
 describe("planRuleLifetimes", () => {
   const marked = plan([service()], [slice(["10.1.0.1 n1", "10.3.0.1 n3 unready"])]);
 
-  test("a rule lasts while the dead pod is ready, and five seconds longer", () => {
+  test("a rule lasts while the dead pod is ready, and a minute longer", () => {
     const ready = planRuleLifetimes(plan(), new Map(), 0);
     const unready = planRuleLifetimes(marked, ready, 100_000);
-    const later = [104_999, 105_000].map((now) => planRuleLifetimes(marked, unready, now));
-    expect([ready, unready, ...later].map((one) => [...one.values()])).toEqual([[Infinity], [105_000], [105_000], []]);
+    const later = [159_999, 160_000].map((now) => planRuleLifetimes(marked, unready, now));
+    expect([ready, unready, ...later].map((one) => [...one.values()])).toEqual([[Infinity], [160_000], [160_000], []]);
   });
 
   test("a pod that was never seen ready gets no rule", () => {

@@ -1,0 +1,97 @@
+import type { SteeringReport } from "../../../lib/model/steering.ts";
+import { BerthError } from "../../../lib/runtime/errors.ts";
+import { silentLogger } from "../../../lib/runtime/log.ts";
+import { fail, ok } from "../../../lib/runtime/result.ts";
+import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
+import { Steering, type SteeringOptions, type SteeringView } from "../../../speaker/nftables/io/steering.ts";
+import type { ConntrackEntry } from "../../../speaker/sockets/conntrack-messages.ts";
+import { FakeApi, FakeTime, settle } from "../../lib/kube/fakes.ts";
+import { LINKS } from "./fixtures.ts";
+import { healthyView, service, slice, VIP, withVerdict } from "./steering-fixtures.ts";
+
+export const HEALTHY: SteeringView = { ...healthyView(), apiUp: true, table: [{ address: VIP }] };
+export const GONE = withVerdict(HEALTHY, "n3");
+export const STILL_GONE = withVerdict(HEALTHY, "n3", { reportedMs: 6_000 });
+export const OPEN = { protocol: "tcp", address: VIP, port: 80, translatedTo: "10.3.0.1", hasSeenReply: true } as const;
+export const UNANSWERED = { ...OPEN, hasSeenReply: false };
+export const TO_LIVE_POD = { ...OPEN, translatedTo: "10.1.0.1" };
+export const STEERED = [{ node: "n3", renewTime: "t0", addresses: [VIP] }];
+export const RULE = "dnat to 10.1.0.1:8080";
+
+export function setUp(options: Partial<SteeringOptions> = {}) {
+  const [api, time] = [new FakeApi(), new FakeTime()];
+  const entries: readonly ConntrackEntry[] = [OPEN, UNANSWERED, TO_LIVE_POD];
+  /** `table` is the IPv4 table's script. */
+  const kernel = { table: "", calls: [] as string[], entries, nftError: "", conntrackError: "" };
+  const cluster = {
+    ...{ view: HEALTHY, services: [service()], slices: [slice(["10.1.0.1 n1", "10.3.0.1 n3"])] },
+    ...{ isPermitted: true, isUp: true, listsServices: true },
+  };
+  const seen = {
+    reports: [] as SteeringReport[],
+    events: [] as unknown[],
+    working: [] as boolean[],
+    lists: [] as string[],
+  };
+  const steering = new Steering({
+    ...{ node: "n1", instance: "pod/1", podName: "pod", api, clock: time, scheduler: time, log: silentLogger },
+    ...{ random: () => 0.5, hasNetAdmin: true },
+    runNft: async (script) => {
+      const isDeletion = script.startsWith("delete");
+      kernel.calls.push(isDeletion ? "delete" : "write");
+      if (!isDeletion && kernel.nftError !== "") return fail({ kind: "rejected", message: kernel.nftError });
+      if (script.includes("table ip ")) kernel.table = isDeletion ? "" : script;
+      return ok("");
+    },
+    deleteConntrackEntries: async (_, matches) => {
+      kernel.calls.push("conntrack");
+      if (kernel.conntrackError !== "") throw new BerthError("os", kernel.conntrackError);
+      kernel.entries = kernel.entries.filter((entry) => !matches(entry));
+      return 0;
+    },
+    watches: { backendsOf: () => cluster.slices, relistSlices: () => seen.lists.push("slices") },
+    readLayer2: () => cluster.view,
+    readHost: () => ({ links: LINKS, proxy: "present" }),
+    setWorking: (isWorking) => seen.working.push(isWorking),
+    onReport: (report) => seen.reports.push(JSON.parse(report)),
+    ...options,
+  });
+  const respond = async (): Promise<void> => {
+    await settle();
+    for (let call = api.calls.shift(); call !== undefined; call = api.calls.shift()) {
+      if (!cluster.isUp) await call.refuse(new BerthError("api-unreachable", "no route to host"));
+      else if (call.path.endsWith("reviews")) await call.answer({ status: { allowed: cluster.isPermitted } });
+      else if (call.path.endsWith("events")) {
+        seen.events.push(call.body);
+        await call.answer({});
+      } else if (cluster.listsServices) {
+        seen.lists.push("services");
+        await call.answer({ metadata: { resourceVersion: "9" }, items: cluster.services });
+      }
+    }
+  };
+  /** Lets time pass, and then runs a step of the main loop with the view, and a poll. */
+  const pollAfter = async (ms: number, view = cluster.view): Promise<void> => {
+    await time.advance(ms);
+    cluster.view = view;
+    steering.onLayer2Step();
+    await steering.poll();
+    await respond();
+  };
+  const start = async (): Promise<void> => {
+    steering.start();
+    await respond();
+    steering.onHeartbeatEvent({ type: "acting" } as HeartbeatEvent);
+    await pollAfter(0);
+  };
+  return { steering, kernel, cluster, seen, start, pollAfter };
+}
+
+/** A working speaker, with the records of its start cleared. */
+export async function started(options: Partial<SteeringOptions> = {}) {
+  const all = setUp(options);
+  await all.start();
+  all.kernel.calls.length = 0;
+  all.seen.lists.length = 0;
+  return all;
+}
