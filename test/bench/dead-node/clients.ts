@@ -29,13 +29,13 @@ export class Clients {
       const client = this.connect("c1", target(address, 9000), mode);
       await client.untilOk(1);
       if (client.results.some((result) => result.node === node)) return client;
-      await this.stop([client]);
+      await client.process.stop("SIGKILL");
       return undefined;
     };
     return this.#lab.waitFor(`a flow to the pod on ${node}`, attempt, { timeoutMs: 60_000, everyMs: 1 });
   }
 
-  /** Lets the requests in flight end. */
+  /** Lets the requests in flight end. A UDP flow then takes the whole timeout. */
   async stop(clients: readonly ConnectClient[] = this.#started): Promise<void> {
     await Promise.all(clients.map(({ process }) => process.stop("SIGTERM", 2 * REQUEST_TIMEOUT_MS)));
   }

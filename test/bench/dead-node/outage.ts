@@ -129,7 +129,7 @@ export async function measureOutage<Name extends string = never>(
       untilNodeReady(lab, victim),
     ]);
     await sleep(AFTER_RETURN_MS);
-    await clients.stop();
+    await clients.stop([...named.values()]);
     const entries = [...named].map(([name, { results }]) => [name, countFailures(results, times)]);
     const [returnMs, nodeReadyMs] = [servedAt - reconnectedAt, readyAt - reconnectedAt];
     const [udpMs = 0, resetMs = 0] = [udp, streams].map((flows) =>
@@ -148,7 +148,7 @@ export async function measureOutage<Name extends string = never>(
       errorsAfterReturn,
     };
   } finally {
-    await clients.stop();
+    await clients.kill();
   }
 }
 
