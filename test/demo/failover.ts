@@ -30,9 +30,10 @@ export async function failover(berth: Berth, address: string): Promise<void> {
     log(
       `disconnected ${holder} for ${SHORT_OUTAGE_MS / 1_000} s${isOnlyServer ? "; the cluster has no API server now" : ""}`,
     );
-    await sleep(SHORT_OUTAGE_MS);
+    await sleep(1_000);
     log(`${await announcingNode(berth, address)} has taken over ${address}, and avoids the pod on ${holder}`);
     await curl(lab, "c1", address);
+    await sleep(Math.max(0, afterMs + SHORT_OUTAGE_MS - Date.now()));
   } finally {
     await lab.plugCable(holder);
   }
