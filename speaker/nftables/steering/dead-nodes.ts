@@ -10,8 +10,11 @@ import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 const SHORT_OUTAGE_MS = 2_900;
 /** A node that is not probed continuously may have been alive for this long after its last reply. */
 const LAST_REPLY_SLACK_MS = 5_000;
-/** Monitors repeat their verdict every second, so this is the report after five seconds. */
-const CONFIRM_MS = 4_500;
+/**
+ * This is a monitor's report after four seconds, and any other node's second one, after about 3.2 s. Their third would
+ * come too late: a client on a LAN retransmits 6.6 s after the fault, and then not before 13 s.
+ */
+const CONFIRM_MS = 3_100;
 /**
  * How long kube-proxy may go on using a pod that no longer runs. It usually takes a second. But if the dead node was a
  * server, kube-controller-manager may first have to be elected, and kube-proxy's watch hangs or backs off.

@@ -55,11 +55,12 @@ describe.each(SEEDS)("seed %i", (seed) => {
     injectFault(cluster, "power", idle, 50_000);
     cluster.run(2_000);
     expect(avoided()).toEqual(holders.map(() => idle));
-    expect(seenDuring(cluster, 3_000, () => holders.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
+    expect(seenDuring(cluster, 1_300, () => holders.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);
     const confirming = () => holders.filter((node) => confirmedBy(cluster, node).includes(idle));
-    expect(seenDuring(cluster, 5_000, confirming)).toEqual(holders);
+    // A client retransmits after 6.6 s, and its connection must be reset then.
+    expect(seenDuring(cluster, 2_700, confirming)).toEqual(holders);
     // With the API server up, the Lease expires and the Node turns NotReady. At the end, the node replies again.
-    expect(seenDuring(cluster, 45_000, avoided)).toEqual([idle]);
+    expect(seenDuring(cluster, 49_000, avoided)).toEqual([idle]);
     cluster.heal();
     cluster.run(20_000);
     expect(cluster.names.flatMap((node) => avoidedBy(cluster, node))).toEqual([]);

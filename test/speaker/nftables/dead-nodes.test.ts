@@ -69,8 +69,8 @@ describe("a dead node", () => {
   });
 
   test.each([
-    [true, "a report after five seconds", { reportedMs: 6_000 }],
-    [false, "a report after four seconds", { reportedMs: 5_000 }],
+    [true, "the second report of a node that is no monitor", { reportedMs: 4_200 }],
+    [false, "a monitor's report after three seconds", { reportedMs: 4_010 }],
     [false, "the passing of time", {}],
     [false, "a report that is not actionable", { reportedMs: 6_000, actionable: false }],
     [false, "a report soon after a reply", { reportedMs: 6_000, lastReplyMs: 5_000 }],
