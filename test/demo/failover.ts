@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Clients, REQUESTS_PER_SECOND } from "../bench/dead-node/clients.ts";
-import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
+import { pullAndTime, SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
 import { countFailures } from "../bench/dead-node/requests.ts";
 import { untilRulesAreGone } from "../e2e/avoid-dead-nodes.ts";
 import { type Berth, target } from "../e2e/berth.ts";
@@ -23,9 +23,7 @@ export async function failover(berth: Berth, address: string): Promise<void> {
   const clients = new Clients(lab);
   const client = clients.connect("c1", target(address));
   await client.untilOk(100);
-  const beforeMs = Date.now();
-  await lab.pullCable(holder);
-  const afterMs = Date.now();
+  const { beforeMs, afterMs } = await pullAndTime(lab, holder);
   try {
     log(
       `disconnected ${holder} for ${SHORT_OUTAGE_MS / 1_000} s${isOnlyServer ? "; the cluster has no API server now" : ""}`,

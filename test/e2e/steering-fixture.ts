@@ -1,5 +1,6 @@
 /** What the tests of avoidDeadNodes share: a dual-stack Service with a pod on every node, and its clients. */
 import { Clients } from "../bench/dead-node/clients.ts";
+import { pullAndTime } from "../bench/dead-node/outage.ts";
 import { countFailures, type FaultTimes } from "../bench/dead-node/requests.ts";
 import { setAvoidDeadNodes } from "./avoid-dead-nodes.ts";
 import { target } from "./berth.ts";
@@ -45,9 +46,7 @@ export class SteeringFixture {
     };
   }
 
-  async pull(node: string): Promise<Omit<FaultTimes, "returnMs">> {
-    const beforeMs = Date.now();
-    await this.#fixture.lab.pullCable(node);
-    return { beforeMs, afterMs: Date.now() };
+  pull(node: string) {
+    return pullAndTime(this.#fixture.lab, node);
   }
 }

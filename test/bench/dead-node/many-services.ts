@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { setAvoidDeadNodes, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
 import type { Berth } from "../../e2e/berth.ts";
 import { pool, service } from "../../e2e/manifests.ts";
+import { sumOfMetric } from "../burst/plan.ts";
 import { formatFigure, runs, sum } from "../figures.ts";
 import { memoryOf } from "../memory.ts";
 import { BACKENDS, placePods } from "./outage.ts";
@@ -28,7 +29,7 @@ async function createServices(berth: Berth): Promise<void> {
 }
 
 async function countSteered(berth: Berth, node: string): Promise<number> {
-  return (await berth.speakerMetrics(node)).match(/^berth_speaker_address_steered\{/gm)?.length ?? 0;
+  return sumOfMetric(await berth.speakerMetrics(node), "berth_speaker_address_steered");
 }
 
 async function measureSteering(berth: Berth, victim: string): Promise<number> {

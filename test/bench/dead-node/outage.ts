@@ -91,16 +91,21 @@ async function untilNodeReady(lab: Lab, node: string): Promise<number> {
   return Date.now();
 }
 
+/** Pulls the node's cable, and returns the times between which that happened. */
+export async function pullAndTime(lab: Lab, node: string): Promise<Omit<FaultTimes, "returnMs">> {
+  const beforeMs = Date.now();
+  await lab.pullCable(node);
+  return { beforeMs, afterMs: Date.now() };
+}
+
 async function disconnect(lab: Lab, { victim, downMs, fault = {} }: Outage<never>): Promise<FaultTimes> {
   try {
     await fault.beforePull?.();
     // Varies the phase of the probes and Lease renewals.
     await sleep(Math.random() * 1_000);
-    const beforeMs = Date.now();
-    await lab.pullCable(victim);
-    const afterMs = Date.now();
+    const pulled = await pullAndTime(lab, victim);
     await Promise.all([sleep(downMs), fault.afterPull?.()]);
-    return { beforeMs, afterMs, returnMs: Date.now() };
+    return { ...pulled, returnMs: Date.now() };
   } finally {
     await lab.plugCable(victim);
     await fault.afterPlug?.();

@@ -1,6 +1,7 @@
 /**
  * `versus/…`: Berth and then MetalLB in layer 2 mode, in one lab. Berth goes first, so MetalLB gets the warm API
- * server. Only `dead-node/` has labs of its own. The JSON lines are followed by a Markdown table, on standard error. A full run takes about 25 minutes.
+ * server. Only `dead-node/` has labs of its own. The JSON lines are followed by a Markdown table, on standard error.
+ * A full run takes about 25 minutes.
  */
 import { Berth } from "../../e2e/berth.ts";
 import { backend } from "../../e2e/manifests.ts";
