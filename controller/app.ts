@@ -167,8 +167,9 @@ export class App {
         for (const informer of this.#markPods.informers) informer.retryNow();
         this.#startOrStopLeaseWatch();
         return;
-      // A Lease request got no response. The leader election has already closed the connections and will retry.
+      // The leader election retries by itself.
       case "api-unresponsive":
+      case "api-unavailable":
         this.#controller.onApiFailure();
         return;
       // The leader election has shut down.

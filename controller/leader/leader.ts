@@ -115,10 +115,12 @@ export type LeaderEffect = RequestEffect<LeaderCall> | LeaderEvent;
 export type LeaderEvent =
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
-  /** A Lease request got a response. */
+  /** The API server served or refused a Lease request. */
   | { readonly type: "api-responded" }
   /** A Lease request got no response. The loop closes all API connections before it passes this event on. */
   | { readonly type: "api-unresponsive" }
+  /** The API server cannot serve a Lease request now. */
+  | { readonly type: "api-unavailable" }
   /** etcd was restored from a backup: relist everything. */
   | { readonly type: "rollback" }
   /** The shutdown is complete, and no more requests will be sent. */
@@ -183,6 +185,9 @@ function handle(state: LeaderState, input: LeaderInput, now: number): LeaderStep
     case "refused":
       if (state.inFlight?.request !== input.request) return sendIfDue(state, [], now);
       return onRefused(state, input.retryAfterMs, now);
+    case "unavailable":
+      if (state.inFlight?.request !== input.request) return sendIfDue(state, [], now);
+      return onFailed(state, now, "api-unavailable", input.retryAfterMs);
     case "failed":
       return state.inFlight?.request === input.request ? onFailed(state, now) : sendIfDue(state, [], now);
     case "stop": {
@@ -278,12 +283,17 @@ function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: nu
   return sendIfDue({ ...base, dueMs: now + Math.max(waitMs, retryAfterMs ?? 0) }, effects, now);
 }
 
-function onFailed(state: LeaderState, now: number): LeaderStep {
-  const effects: LeaderEffect[] = [{ type: "api-unresponsive" }];
+function onFailed(
+  state: LeaderState,
+  now: number,
+  event: "api-unresponsive" | "api-unavailable" = "api-unresponsive",
+  retryAfterMs = 0,
+): LeaderStep {
+  const effects: LeaderEffect[] = [{ type: event }];
   const base: LeaderState = { ...state, inFlight: undefined };
   if (state.inFlight?.call.type === "release") return finish(base, effects);
   const draw = drawRandom(state.random);
-  const dueMs = now + addJitter(RETRY_MS, JITTER, draw.value);
+  const dueMs = now + Math.max(addJitter(RETRY_MS, JITTER, draw.value), retryAfterMs);
   return sendIfDue({ ...base, random: draw.next, dueMs }, effects, now);
 }
 

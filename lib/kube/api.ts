@@ -12,8 +12,8 @@ export interface RequestOptions {
 
 /**
  * Untyped JSON requests to API paths such as `/api/v1/services`. Requests reject with a KubeError whose code is
- * "not-found" (404), "conflict" (409), "gone" (410), "api-refused" (any other status), "api-timeout", "api-unreachable"
- * or "api-too-long" (the response would use too much memory, so request less).
+ * "not-found" (404), "conflict" (409), "gone" (410), "api-unavailable" (429, 5xx), "api-refused" (any other status),
+ * "api-timeout", "api-unreachable" or "api-too-long" (the response would use too much memory, so request less).
  */
 export interface KubeApi {
   get(path: string, options?: RequestOptions): Promise<Json>;

@@ -42,7 +42,7 @@ export function errorFromStatus(httpStatus: number, body: Json | undefined, retr
   const message = asText(status["message"]) ?? `the API server returned HTTP ${httpStatus}`;
   const seconds = retryAfterSeconds(retryAfter) ?? asInteger(fields(status["details"])["retryAfterSeconds"]);
   const retryAfterMs = seconds === undefined ? undefined : Math.min(Math.max(seconds, 0) * 1000, MAX_RETRY_AFTER_MS);
-  return new KubeError(errorCodeForStatus(code), message, {
+  return new KubeError(errorCodeForStatus(code, message), message, {
     status: code,
     reason,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
@@ -74,11 +74,20 @@ export function isNoResponse(error: BerthError): boolean {
   return error.code === "api-timeout" || error.code === "api-unreachable";
 }
 
-function errorCodeForStatus(status: number): ErrorCode {
+/** Whether the server did not respond or cannot serve the request now, so that the same request may succeed later. */
+export function isTransient(error: BerthError): boolean {
+  return isNoResponse(error) || error.code === "api-unavailable";
+}
+
+/** The API server reports these faults of the request as a 500: an unknown or mistyped field, and an oversized object. */
+const REFUSAL_AS_500 = /failed to create typed patch object|request is too large/;
+
+function errorCodeForStatus(status: number, message: string): ErrorCode {
   if (status === 404) return "not-found";
   if (status === 409) return "conflict";
   if (status === 410) return "gone";
-  return "api-refused";
+  if (status === 500 && REFUSAL_AS_500.test(message)) return "api-refused";
+  return status === 429 || status >= 500 ? "api-unavailable" : "api-refused";
 }
 
 function retryAfterSeconds(header: string | undefined): number | undefined {

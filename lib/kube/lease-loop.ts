@@ -21,8 +21,10 @@ export interface RequestEffect<Call> {
 export type RequestOutcome<Lease> =
   /** The request succeeded. `lease` is the resulting object, or undefined if a read found none. */
   | { readonly type: "answered"; readonly request: number; readonly lease: Lease | undefined }
-  /** The API server rejected the request: 404, 409, 422 (a failed test in a JSON patch) or any other error status. */
+  /** The API server rejected the request: 404, 409, 422 (a failed test in a JSON patch) or another refusal. */
   | { readonly type: "refused"; readonly request: number; readonly retryAfterMs: number | undefined }
+  /** The API server cannot serve the request now. It is not known whether the request took effect. */
+  | { readonly type: "unavailable"; readonly request: number; readonly retryAfterMs: number | undefined }
   /** There was no response, so it is not known whether the request took effect. */
   | { readonly type: "failed"; readonly request: number };
 
@@ -50,7 +52,7 @@ interface LeaseMachine<State, Input, Call, Event, Lease> {
   readonly onOutcome: (call: Call, outcome: RequestOutcome<Lease>["type"], durationMs: number) => void;
   /** Receives every effect that is not a request. */
   readonly onEvent: (event: Event) => void;
-  /** The log message for a request that was refused or got no response. */
+  /** The log message for a request that did not succeed. */
   readonly failureMessage: string;
   /**
    * On the event "api-unresponsive", the loop closes all API connections, because the others may be dead too. It leaves
@@ -125,10 +127,15 @@ export class LeaseLoop<State, Input, Call extends Tagged, Event extends Tagged, 
       const error = BerthError.from(thrown);
       if (call.type === "read" && error.code === "not-found") return { type: "answered", request, lease: undefined };
       this.#deps.log.warn({ call: call.type, error }, this.#machine.failureMessage);
-      if (isNoResponse(error)) return { type: "failed", request };
-      return { type: "refused", request, retryAfterMs: error instanceof KubeError ? error.retryAfterMs : undefined };
+      return outcomeOfError(request, error);
     }
   }
+}
+
+export function outcomeOfError(request: number, error: BerthError): RequestOutcome<never> {
+  if (isNoResponse(error)) return { type: "failed", request };
+  const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
+  return { type: error.code === "api-unavailable" ? "unavailable" : "refused", request, retryAfterMs };
 }
 
 function isRequest<Call>(effect: Tagged): effect is RequestEffect<Call> {

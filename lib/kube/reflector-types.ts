@@ -72,7 +72,7 @@ export interface ReflectorFailure {
     | "unanswered"
     /** The response exceeded the size limit, so less must be requested. */
     | "too-long"
-    /** 429, or any error response with a retry delay. */
+    /** 429, a status above 500, or any error response with a retry delay. */
     | "throttled"
     /** Any other error response, such as 403, 500 or an unknown event type. Not a refused connection. */
     | "refused";
@@ -175,6 +175,8 @@ export function classifyFailure(error: BerthError): ReflectorFailure {
   if (error.code === "gone" || reason === "Expired") return { kind: "expired", retryAfterMs };
   if (error.code === "api-too-long") return { kind: "too-long", retryAfterMs };
   if (isNoResponse(error)) return { kind: "unanswered", retryAfterMs };
-  if (status === 429 || retryAfterMs !== undefined) return { kind: "throttled", retryAfterMs };
+  // A 500 may be about the watch's resourceVersion, which only a new list replaces.
+  const isUnavailable = error.code === "api-unavailable" && status !== 500;
+  if (isUnavailable || retryAfterMs !== undefined) return { kind: "throttled", retryAfterMs };
   return { kind: "refused", retryAfterMs };
 }

@@ -227,6 +227,8 @@ function readWholeResponse(
   response: IncomingMessage,
   done: (fullResponse: HttpResponse) => void,
 ): void {
+  // A new connection may reach a healthy server.
+  if ((response.statusCode ?? 0) >= 500) pending.request.shouldKeepAlive = false;
   const chunks: Buffer[] = [];
   let bytes = 0;
   response.on("data", (chunk: Buffer) => {

@@ -3,6 +3,7 @@
  * The less obvious codes:
  * - "bad-object": an object from the API server cannot be parsed or lacks a required field.
  * - "conflict", "not-found", "gone": the API server returned HTTP 409, 404 or 410.
+ * - "api-unavailable": it cannot do this now (429 or 5xx). A retry may succeed, and a write may have taken effect.
  * - "api-refused": it returned any other error status.
  * - "api-too-long": its response exceeded the size limit.
  * - "os": a system call failed, or the platform is unsupported.
@@ -13,6 +14,7 @@ export type ErrorCode =
   | "bad-object"
   | "api-unreachable"
   | "api-timeout"
+  | "api-unavailable"
   | "api-refused"
   | "api-too-long"
   | "conflict"

@@ -63,7 +63,7 @@ export class Heartbeat {
     return this.#loop.state.role.type;
   }
 
-  /** Whether the API server responded to the last request. */
+  /** Whether the API server served or refused the last request. */
   get apiStatus(): HeartbeatState["apiStatus"] {
     return this.#loop.state.apiStatus;
   }

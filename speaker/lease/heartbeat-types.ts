@@ -121,12 +121,14 @@ export type HeartbeatEvent =
   /** This process is waiting for instance `behind` to hand over. */
   | { readonly type: "queued"; readonly behind: string }
   /**
-   * The API server responded. `restored` means that the previous call got no response, so the informers should end
+   * The API server served or refused a call. `restored` means that this ends an outage, so the informers should end
    * their back-off.
    */
   | { readonly type: "api-responded"; readonly restored: boolean }
   /** A Lease request got no response. The loop closes the API connections, which restarts the watches. */
   | { readonly type: "api-unresponsive" }
+  /** The API server cannot serve a Lease request now. That is an outage too, but the connections stay open. */
+  | { readonly type: "api-unavailable" }
   /** This node's Lease was renewed. If this version does not then arrive through the Lease watch, the watch is dead. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
   /** etcd was restored from a backup: relist everything without a resourceVersion. */

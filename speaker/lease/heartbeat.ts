@@ -36,8 +36,8 @@ export const REQUEST_TIMEOUT_MS = 2_000;
 /** A request with no outcome after this long counts as failed, even if the HTTP client never reports back. */
 const REQUEST_LOST_MS = 3_000;
 /**
- * The retry delay after a request got no response. It is short because the speaker notices the end of an API outage
- * only when one of these requests gets a response.
+ * The retry delay during an API outage. It is short because the speaker notices the end of the outage only when one of
+ * these requests is served.
  */
 const RETRY_MS = 1_000;
 /** The first retry delay after the API server rejects a call. It doubles with each rejection, up to RENEW_MS. */
@@ -96,6 +96,10 @@ export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now:
     case "refused":
       return state.inFlight?.request === input.request
         ? onRefused(state, input.retryAfterMs, now)
+        : sendDueCall(state, [], now);
+    case "unavailable":
+      return state.inFlight?.request === input.request
+        ? onFailed(state, now, "api-unavailable", input.retryAfterMs)
         : sendDueCall(state, [], now);
     case "failed":
       return state.inFlight?.request === input.request ? onFailed(state, now) : sendDueCall(state, [], now);
@@ -186,9 +190,15 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
   return sendDueCall(next, effects, now);
 }
 
-function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
+/** The same call is repeated. A read could succeed while writes still fail, and would then hide the outage. */
+function onFailed(
+  state: HeartbeatState,
+  now: number,
+  event: "api-unresponsive" | "api-unavailable" = "api-unresponsive",
+  retryAfterMs = 0,
+): HeartbeatStep {
   const call = state.inFlight?.call.type;
-  const effects: HeartbeatEffect[] = [{ type: "api-unresponsive" }];
+  const effects: HeartbeatEffect[] = [{ type: event }];
   if (call === "unqueue") return endHeartbeat({ ...state, inFlight: undefined }, effects);
   const drawn = drawRandom(state.random);
   const next: HeartbeatState = {
@@ -197,7 +207,7 @@ function onFailed(state: HeartbeatState, now: number): HeartbeatStep {
     apiStatus: "lost",
     lastRenewalSeenMs: now,
     random: drawn.next,
-    dueMs: now + addJitter(RETRY_MS, RENEW_JITTER, drawn.value),
+    dueMs: now + Math.max(addJitter(RETRY_MS, RENEW_JITTER, drawn.value), retryAfterMs),
   };
   return sendDueCall(next, effects, now);
 }

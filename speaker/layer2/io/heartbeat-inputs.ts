@@ -12,6 +12,7 @@ export function heartbeatEventToInputs(event: HeartbeatEvent): readonly SpeakerI
     case "api-responded":
       return [{ type: "api", up: true }];
     case "api-unresponsive":
+    case "api-unavailable":
       return [
         { type: "api", up: false },
         { type: "lease", input: { type: "watch-outage" } },

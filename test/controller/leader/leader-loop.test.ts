@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import type { LeaderEvent } from "../../../controller/leader/leader.ts";
 import { Leader, type LeaderOptions } from "../../../controller/leader/leader-loop.ts";
-import { KubeError } from "../../../lib/kube/errors.ts";
+import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { FakeApi, FakeTime } from "../../lib/kube/fakes.ts";
@@ -100,6 +100,16 @@ describe("leader election loop", () => {
     expect(api.last.body).toContainEqual({ op: "add", path: "/spec/leaseTransitions", value: 5 });
     await api.last.refuse(new KubeError("api-unreachable", "gone"));
     expect([api.closings, events.at(-1)]).toEqual([1, "api-unresponsive"]);
+  });
+
+  test("reports an outage when a write gets a 500, repeats the write and keeps the connections", async () => {
+    const { events } = setUp();
+    await api.last.answer(lease("berth-controller", "5", ""));
+    const first = api.last;
+    await first.refuse(errorFromStatus(500, undefined));
+    await time.advance(400);
+    expect(api.last).not.toBe(first);
+    expect([api.last.verb, api.closings, events.at(-1)]).toEqual(["patch", 0, "api-unavailable"]);
   });
 
   test("ends immediately when stopped before it starts", async () => {

@@ -122,8 +122,8 @@ describe("requests", () => {
     [409, "AlreadyExists", "conflict"],
     [410, "Expired", "gone"],
     [422, "Invalid", "api-refused"],
-    [429, "TooManyRequests", "api-refused"],
-    [500, "InternalError", "api-refused"],
+    [429, "TooManyRequests", "api-unavailable"],
+    [500, "InternalError", "api-unavailable"],
   ] as const;
   test.each(refusals)("%i %s is %s", async (code, reason, expected) => {
     const { api } = await start((_, response) =>
@@ -139,9 +139,19 @@ describe("requests", () => {
     });
   });
 
+  test.each([
+    ["etcdserver: leader changed", "api-unavailable"],
+    ["etcdserver: mvcc: database space exceeded", "api-unavailable"],
+    ["etcdserver: request is too large", "api-refused"],
+    ["failed to create typed patch object (/a; berth.dev/v1alpha1, Kind=IPPool): .spec.x: unknown", "api-refused"],
+  ])("a 500 with the message %s is %s", async (message, code) => {
+    const { api } = await start((_, response) => json(response, 500, { code: 500, message }));
+    await expect(api.get("/x")).rejects.toMatchObject({ code, status: 500 });
+  });
+
   test("reports the HTTP status of a proxy response that is not a Status object", async () => {
     const { api } = await start((_, response) => response.writeHead(502).end("<html>"));
-    await expect(api.get("/x")).rejects.toMatchObject({ code: "api-refused", status: 502, reason: "" });
+    await expect(api.get("/x")).rejects.toMatchObject({ code: "api-unavailable", status: 502, reason: "" });
   });
 
   test("reports api-timeout for a late response and api-unreachable when nothing listens", async () => {
@@ -233,7 +243,7 @@ describe("watch", () => {
     const refusal = status(429, "TooManyRequests");
     const { api } = await start((_, response) => json(response, 429, refusal, { "retry-after": "3" }));
     const details = { message: "message for TooManyRequests", reason: "TooManyRequests", retryAfterMs: 3000 };
-    expect(await watch(api).ended).toMatchObject({ code: "api-refused", status: 429, ...details });
+    expect(await watch(api).ended).toMatchObject({ code: "api-unavailable", status: 429, ...details });
   });
 
   test("delivers the same events however the stream is chunked", async () => {

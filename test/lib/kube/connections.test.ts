@@ -54,6 +54,24 @@ describe("connections", () => {
     expect(sockets.size).toBe(1);
   });
 
+  test.each([
+    [500, 3],
+    [503, 3],
+    [429, 1],
+    [409, 1],
+  ])("after a %i, a request, a watch and another request use %i connections", async (status, expected) => {
+    const sockets = new Set<unknown>();
+    const one = await server((_, response) => {
+      sockets.add(response.socket);
+      json(response, status, {});
+    });
+    const api = client(one);
+    await expect(api.get("/a")).rejects.toMatchObject({ status });
+    await new Promise((resolve) => api.watch("/a", {}, { onEvent: () => {}, onEnd: resolve }));
+    await expect(api.get("/a")).rejects.toMatchObject({ status });
+    expect(sockets.size).toBe(expected);
+  });
+
   test("opens at most 272 and queues further requests", async () => {
     const waiting: (() => void)[] = [];
     const one = await server((_, response) => waiting.push(() => json(response, 200, {})));

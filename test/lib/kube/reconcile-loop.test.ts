@@ -100,7 +100,7 @@ describe("the reconcile loop", () => {
     loop.add("a");
     await run(0).end({
       type: "retry",
-      error: new KubeError("api-refused", "slow", { status: 429, retryAfterMs: 3_000 }),
+      error: new KubeError("api-unavailable", "slow", { status: 429, retryAfterMs: 3_000 }),
     });
     await time.advance(2_999);
     expect(keys()).toHaveLength(1);

@@ -1,6 +1,6 @@
 /** The heartbeat's shell against a scripted API: the requests that it sends and the updates that it reports. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
-import { KubeError } from "../../../lib/kube/errors.ts";
+import { errorFromStatus, KubeError } from "../../../lib/kube/errors.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { Heartbeat } from "../../../speaker/lease/heartbeat-loop.ts";
@@ -92,6 +92,32 @@ describe("the heartbeat's shell", () => {
     expect([api.closings, events]).toEqual([1, ["api-unresponsive", "api-responded"]]);
   });
 
+  test("while writes fail, reports an outage, repeats the write and keeps the connections", async () => {
+    const { heartbeat, events } = setUp();
+    await api.last.refuse(notFound());
+    await api.last.refuse(notFound());
+    await api.last.answer(lease("berth-speaker-n1", "5", "pod/1"));
+    await time.advance(2_000);
+    events.length = 0;
+    for (let request = 0; request < 3; request++) {
+      expect(api.last.verb).toBe("patch");
+      await api.last.refuse(errorFromStatus(500, { message: "etcdserver: mvcc: database space exceeded" }));
+      await time.advance(1_200);
+    }
+    expect([heartbeat.apiStatus, api.closings]).toEqual(["lost", 0]);
+    expect(events).toEqual(["api-unavailable", "api-unavailable", "api-unavailable"]);
+  });
+
+  test("waits for the Retry-After of a busy server", async () => {
+    setUp();
+    const first = api.last;
+    await first.refuse(errorFromStatus(429, undefined, "5"));
+    await time.advance(4_900);
+    expect(api.last).toBe(first);
+    await time.advance(200);
+    expect(api.last).not.toBe(first);
+  });
+
   test("closes the connections only once while the server stays slow", async () => {
     setUp();
     for (let request = 0; request < 40; request++) {
@@ -99,7 +125,7 @@ describe("the heartbeat's shell", () => {
       await time.advance(1_500);
     }
     expect(api.closings).toBe(1);
-    await api.last.refuse(new KubeError("api-refused", "no", { status: 429, retryAfterMs: 30_000 }));
+    await api.last.refuse(new KubeError("api-unavailable", "no", { status: 429, retryAfterMs: 30_000 }));
     await time.advance(30_000);
     await api.last.refuse(new KubeError("api-timeout", "slow"));
     expect(api.closings).toBe(2);

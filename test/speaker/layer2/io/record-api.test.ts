@@ -83,6 +83,7 @@ describe("compare-and-set", () => {
     ["conflict", "refused"],
     ["not-found", "refused"],
     ["api-refused", "refused"],
+    ["api-unavailable", "unknown"],
     ["api-timeout", "unknown"],
     ["api-unreachable", "unknown"],
   ] as const)("%s is %s", async (code, kind) => {
