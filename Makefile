@@ -34,7 +34,7 @@ test-all: deps ## Run all tests, including every end-to-end test, before a relea
 conformance: image ## Run the upstream Kubernetes load balancer tests in the lab; ONLY=words filters by name (needs root)
 	@$(NODE) test/conformance/conformance.ts "$(ONLY)"
 
-sim: deps ## Simulate speakers under random faults; options: SEED=1 RUNS=1000 NODES=3 FAULTS=8 OUTAGES=20 STALLS=20 ADDRESSES=2
+sim: deps ## Simulate speakers under random faults; options: SEED=1 RUNS=1000 NODES=3 FAULTS=8 OUTAGES=20 STALLS=20 ADDRESSES=2 LEASE_SECONDS=10
 	@SEED="$(SEED)" RUNS="$(RUNS)" NODES="$(NODES)" FAULTS="$(FAULTS)" OUTAGES="$(OUTAGES)" $(NODE) test/sim/cli.ts
 
 bench: deps ## Run benchmarks and print JSON lines; ONLY=name filters by name or prefix (needs root)

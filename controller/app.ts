@@ -36,6 +36,7 @@ interface AppOptions {
   /** Whether the speakers probe free pool addresses for foreign hosts. */
   readonly probeFreeAddresses: boolean;
   readonly concurrency: number;
+  readonly leaseSeconds: number;
   /** Called on every Node change with its berth.dev/log-level annotation, or undefined if it has none. */
   readonly onLogLevel: (node: string, value: string | undefined) => void;
   readonly scheduler?: Scheduler;
@@ -82,6 +83,7 @@ export class App {
       namespace: options.namespace,
       name: LEADER_LEASE,
       identity: options.identity,
+      leaseSeconds: options.leaseSeconds,
       onEvent: (event) => this.#onLeaderEvent(event),
       annotations: () => this.#leaseAnnotations(),
       ...runtime,
@@ -160,9 +162,8 @@ export class App {
         for (const informer of this.#markPods.informers) informer.relist();
         return;
       case "api-responded":
-        // The API server responded to a Lease request, which happens every 2 s, so informers whose list failed need not
-        // wait out their back-off. Do this on every response rather than once, because the first lists after an API
-        // server restart can fail too.
+        // The API server responded to a Lease request, so informers whose list failed need not wait out their back-off.
+        // Do this on every response rather than once, because the first lists after an API server restart can fail too.
         this.#watches.retryNow();
         for (const informer of this.#markPods.informers) informer.retryNow();
         this.#startOrStopLeaseWatch();

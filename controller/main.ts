@@ -40,6 +40,7 @@ async function start(options: ControllerFlags, log: ProgramLogger): Promise<void
     classLess,
     probeFreeAddresses: options.probeFreeAddresses,
     concurrency,
+    leaseSeconds: options.leaseSeconds,
     onLogLevel: createLogLevelHandler(log, options.nodeName),
     // The web UI's code is loaded only if it is enabled.
     startWebUi: options.ui ? (await import("./web-ui/server.ts")).startWebUi : undefined,

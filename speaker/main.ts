@@ -110,6 +110,7 @@ function createContext(
   const leaseOwner = new LeaseOwner(common);
   const heartbeat = new Heartbeat({
     ...common,
+    leaseSeconds: flags.leaseSeconds,
     onEvent: (event) => {
       forEachProtocol((protocol) => protocol.onHeartbeatEvent?.(event));
       watches.onHeartbeatEvent(event);

@@ -1,10 +1,10 @@
 /** Finds out which speakers, controllers and nodes are dead. In a healthy cluster this takes no extra request. */
 import { findDeadNodes } from "../../controller/view/dead-nodes.ts";
-import { type LeaseView, MISSED_RENEWAL_MS } from "../../controller/view/view.ts";
+import { type LeaseView, missedRenewalMs } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath, kubeletLeasePath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
-import { isRenewed, LEASE_EXPIRY_MS, parseRenewal, type Renewal } from "../../lib/model/speaker-lease.ts";
+import { isRenewed, parseRenewal, type Renewal } from "../../lib/model/speaker-lease.ts";
 import type { Session } from "../connect/session.ts";
 import { withProgress } from "../output/progress.ts";
 import { listItems, readCluster, readLeaseView, unlessForbidden } from "./read.ts";
@@ -12,8 +12,6 @@ import { parseSliceDetails } from "./service-details.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const POLL_INTERVAL_MS = 500;
-/** A Lease is observed once it has missed a renewal, so it has expired if it then stays unchanged for this long. */
-const OBSERVATION_MS = LEASE_EXPIRY_MS - MISSED_RENEWAL_MS;
 /** The key of the controller's Lease among those of the speakers, which are keyed by node. */
 const CONTROLLER = "";
 
@@ -28,7 +26,7 @@ type Observer = Pick<Session, "api" | "sleep">;
 export async function observeCluster(observer: Observer, allowNotInstalled = false): Promise<Snapshot> {
   const cluster = await readCluster(observer.api, allowNotInstalled);
   const { expired, offsetsMs } = await withProgress("waiting for Lease renewals", awaitRenewals(observer, cluster));
-  const ageMs = (key: string): number => (expired.has(key) ? LEASE_EXPIRY_MS : 0);
+  const ageMs = (key: string): number => (expired.has(key) ? Number.POSITIVE_INFINITY : 0);
   const nodes = [...heldLeases(cluster).keys()].filter((key) => key !== CONTROLLER);
   return {
     // Addresses may have failed over during the wait.
@@ -40,10 +38,16 @@ export async function observeCluster(observer: Observer, allowNotInstalled = fal
 
 async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
   const offsetMs = ({ renewTime }: Renewal, { wallMs }: LeaseView): number => Date.parse(renewTime) - wallMs;
-  const looksRecent = (lease: Renewal): boolean => Math.abs(offsetMs(lease, cluster)) <= MISSED_RENEWAL_MS;
+  const looksRecent = (lease: Renewal): boolean => Math.abs(offsetMs(lease, cluster)) <= missedRenewalMs(lease);
   const awaited = new Map([...heldLeases(cluster)].filter(([, lease]) => !looksRecent(lease)));
   const offsetsMs = new Map<string, number>();
-  for (let waitedMs = 0; awaited.size > 0 && waitedMs < OBSERVATION_MS; waitedMs += POLL_INTERVAL_MS) {
+  // An awaited Lease has already missed a renewal, so it has expired if it stays unchanged for the rest of its duration.
+  const mayRenew = (lease: Renewal, waitedMs: number) => missedRenewalMs(lease) + waitedMs < lease.leaseSeconds * 1_000;
+  for (
+    let waitedMs = 0;
+    [...awaited.values()].some((lease) => mayRenew(lease, waitedMs));
+    waitedMs += POLL_INTERVAL_MS
+  ) {
     await sleep(POLL_INTERVAL_MS);
     const view = await readLeaseView(api, cluster.namespace);
     for (const [key, lease] of heldLeases(view)) {
@@ -59,7 +63,7 @@ async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
 /** Leaves out released Leases, whose process is known to have stopped. */
 function heldLeases({ speakers, controller }: LeaseView): ReadonlyMap<string, Renewal> {
   const leases = new Map<string, Renewal>(speakers.map((lease) => [lease.node, lease]));
-  if (controller) leases.set(CONTROLLER, { instance: controller.holder, renewTime: controller.renewTime });
+  if (controller) leases.set(CONTROLLER, { ...controller, instance: controller.holder });
   return new Map([...leases].filter(([, { instance }]) => instance !== ""));
 }
 

@@ -4,13 +4,13 @@ import { LeaseLoop, type LeaseLoopDeps } from "../../lib/kube/lease-loop.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { type LeaderLease, parseLeaderLease } from "../../lib/model/leader-lease.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import { COMPONENT_LABEL, CONTROLLER_COMPONENT } from "../../lib/model/speaker-lease.ts";
 import { microTime } from "../../lib/model/text.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { counter, gauge } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
 import {
-  DEFAULT_TIMING,
   initialLeaderState,
   isFollowing,
   isLeading,
@@ -18,9 +18,10 @@ import {
   type LeaderEvent,
   type LeaderInput,
   type LeaderState,
-  type LeaderTiming,
   stepLeader,
 } from "./leader.ts";
+import { ReleaseWatch } from "./release-watch.ts";
+import { leaderTiming } from "./timing.ts";
 
 const LEASE_API_VERSION = "coordination.k8s.io/v1";
 const callsCounter = counter("berth_leader_calls_total", "API requests for leader election, by purpose and outcome.", [
@@ -39,19 +40,20 @@ export interface LeaderOptions extends LeaseLoopDeps {
   /** Called for each renewal. Returns all annotations of the Lease, or undefined to leave them unchanged. */
   readonly annotations?: () => Readonly<Record<string, string>> | undefined;
   readonly random: Random;
-  readonly timing?: LeaderTiming;
+  readonly leaseSeconds: number;
 }
 
 export class Leader {
   readonly #options: LeaderOptions;
   readonly #loop: LeaseLoop<LeaderState, LeaderInput, LeaderCall, LeaderEvent, LeaderLease>;
+  readonly #releaseWatch: ReleaseWatch;
   readonly #ended = Promise.withResolvers<void>();
 
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#loop = new LeaseLoop(
       {
-        initialState: initialLeaderState(options.identity, randomSeed(options.random), options.timing),
+        initialState: initialLeaderState(options.identity, randomSeed(options.random), options.leaseSeconds),
         step: stepLeader,
         send: async (call, timeoutMs) => parseLeaderLease(await this.#request(call, timeoutMs)),
         onOutcome: (call, outcome) => callsCounter.inc({ call: call.type, outcome }),
@@ -62,6 +64,7 @@ export class Leader {
       },
       options,
     );
+    this.#releaseWatch = new ReleaseWatch(options, () => this.#loop.post({ type: "released" }));
     leaderGauge.set({}, 0);
   }
 
@@ -72,7 +75,7 @@ export class Leader {
 
   /**
    * The last observed Lease, and the monotonic time in milliseconds at which it last changed. A running leader changes
-   * the Lease every 2 s by renewing it.
+   * the Lease with every renewal.
    */
   get observed(): Pick<LeaderState, "lease" | "changedMs"> {
     return this.#loop.state;
@@ -114,7 +117,15 @@ export class Leader {
     if (event.type === "ended") this.#ended.resolve();
     if (event.type !== "api-responded")
       log.info({ ...event, identity, holder: this.holder }, "Leader election state changed");
+    this.#openOrCloseReleaseWatch(event);
     this.#options.onEvent(event);
+  }
+
+  /** With the default setting, a standby reads the Lease often enough. */
+  #openOrCloseReleaseWatch(event: LeaderEvent): void {
+    const { leaseSeconds, stopping } = this.#loop.state;
+    if (leaseSeconds === DEFAULT_LEASE_SECONDS || stopping !== "no" || this.isLeading()) this.#releaseWatch.close();
+    else if (event.type === "api-responded" && this.isFollowing()) this.#releaseWatch.open();
   }
 
   #request(call: LeaderCall, timeoutMs: number): Promise<Json> {
@@ -131,11 +142,11 @@ export class Leader {
 /** The request body: a new Lease, or a JSON patch. The server returns 422 if a `test` operation of the patch fails. */
 export function buildLeaseWrite(
   call: Exclude<LeaderCall, { type: "read" }>,
-  options: Pick<LeaderOptions, "namespace" | "name" | "identity" | "clock" | "timing" | "annotations">,
+  options: Pick<LeaderOptions, "namespace" | "name" | "identity" | "clock" | "leaseSeconds" | "annotations">,
 ): Json {
   const time = microTime(options.clock.wallMs());
   const { namespace, name, identity } = options;
-  const leaseDurationSeconds = Math.ceil((options.timing ?? DEFAULT_TIMING).durationMs / 1000);
+  const leaseDurationSeconds = Math.ceil(leaderTiming(options.leaseSeconds).durationMs / 1000);
   switch (call.type) {
     case "create":
       return {
@@ -168,6 +179,7 @@ export function buildLeaseWrite(
       return [
         { op: "test", path: "/spec/holderIdentity", value: identity },
         { op: "add", path: "/spec/renewTime", value: time },
+        { op: "add", path: "/spec/leaseDurationSeconds", value: leaseDurationSeconds },
         ...(annotations === undefined ? [] : [{ op: "add", path: "/metadata/annotations", value: annotations }]),
       ];
     }

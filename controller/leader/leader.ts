@@ -3,7 +3,8 @@
  *
  * Timestamps are never compared across machines. A replica takes the Lease once its resourceVersion has been unchanged
  * for `durationMs` on that replica's own monotonic clock. The leader stops acting `deadlineMs` after it sent its last
- * successful renewal, which is before any other replica can have waited `durationMs`.
+ * successful renewal, which is before any other replica can have waited `durationMs`. The replicas' settings may
+ * differ, so every write stores the leader's `durationMs` in the Lease, and a standby waits for that one.
  *
  * A write that the old leader has already sent can still arrive after its deadline. Even so, no address is allocated
  * twice: each allocation creates a VirtualIP object named after the address, and the API server refuses duplicate
@@ -13,34 +14,19 @@
 import type { RequestEffect, RequestOutcome } from "../../lib/kube/lease-loop.ts";
 import { higherResourceVersion, indicatesEtcdRestore } from "../../lib/kube/resource-version.ts";
 import type { LeaderLease } from "../../lib/model/leader-lease.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import { isSamePod } from "../../lib/model/speaker-lease.ts";
 import { addJitter } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
-
-export interface LeaderTiming {
-  /** Another replica takes the Lease once it has been unchanged for this long. */
-  readonly durationMs: number;
-  /** How often the leader renews the Lease and the other replicas read it. */
-  readonly renewMs: number;
-  /**
-   * The leader stops acting after this long without a renewal. This must be shorter than `durationMs` by more than a
-   * timer can fire late.
-   */
-  readonly deadlineMs: number;
-}
-
-/**
- * A dead leader is replaced within 10 s: up to 2 s until a standby reads its last renewal, then 8 s of waiting. If a
- * renewal times out (2 s), its retry still fits within the deadline.
- */
-export const DEFAULT_TIMING: LeaderTiming = { durationMs: 8_000, renewMs: 2_000, deadlineMs: 5_000 };
+import { leaderTiming } from "./timing.ts";
 
 /** Short enough for a retry before the deadline. */
 const REQUEST_TIMEOUT_MS = 2_000;
 /** A request counts as failed after this long, even if the API client has reported neither a response nor a timeout. */
 const REQUEST_LOST_MS = 3_000;
 const RETRY_MS = 300;
+const STANDBY_RETRY_MS = 2_000;
 /** The pause before an early renewal. Every speaker receives each one. */
 const EARLY_RENEWAL_GAP_MS = 200;
 const JITTER = 0.2;
@@ -59,7 +45,9 @@ export type LeaderCall =
 
 export interface LeaderState {
   readonly identity: string;
-  readonly timing: LeaderTiming;
+  readonly leaseSeconds: number;
+  /** The highest setting of this replica and of every leader that it has seen. */
+  readonly highestLeaseSeconds: number;
   /** Whether the `start` input has arrived. */
   readonly started: boolean;
   /** Whether the API server has returned the Lease, or reported it missing, at least once. */
@@ -101,6 +89,8 @@ export type LeaderInput =
    */
   | { readonly type: "stop" }
   | { readonly type: "renew-soon" }
+  /** A watch shows that the Lease has no holder. */
+  | { readonly type: "released" }
   | { readonly type: "tick" };
 
 type LeaderLoss =
@@ -132,10 +122,11 @@ interface LeaderStep {
   readonly wakeAt: number | undefined;
 }
 
-export function initialLeaderState(identity: string, seed: number, timing: LeaderTiming = DEFAULT_TIMING): LeaderState {
+export function initialLeaderState(identity: string, seed: number, leaseSeconds = DEFAULT_LEASE_SECONDS): LeaderState {
   return {
     identity,
-    timing,
+    leaseSeconds,
+    highestLeaseSeconds: leaseSeconds,
     started: false,
     hasObserved: false,
     lease: undefined,
@@ -162,10 +153,9 @@ export function isLeading(state: LeaderState, now: number): boolean {
 }
 
 /** Whether another replica holds the Lease and has not missed a renewal, so that no takeover is near. */
-export function isFollowing({ lease, identity, changedMs, timing }: LeaderState, now: number): boolean {
-  return (
-    lease !== undefined && lease.holder !== "" && lease.holder !== identity && now - changedMs < 2 * timing.renewMs
-  );
+export function isFollowing({ lease, identity, changedMs }: LeaderState, now: number): boolean {
+  if (lease === undefined || lease.holder === "" || lease.holder === identity) return false;
+  return now - changedMs < 2 * leaderTiming(lease.leaseSeconds).renewMs;
 }
 
 export function stepLeader(state: LeaderState, input: LeaderInput, now: number): LeaderStep {
@@ -200,6 +190,10 @@ function handle(state: LeaderState, input: LeaderInput, now: number): LeaderStep
       const dueMs = canHurry ? Math.min(state.dueMs, state.changedMs + EARLY_RENEWAL_GAP_MS) : state.dueMs;
       return sendIfDue({ ...state, wantsEarlyRenewal: true, dueMs }, [], now);
     }
+    case "released":
+      if (state.stopping !== "no" || (state.inFlight?.call.type ?? "read") !== "read") return sendIfDue(state, [], now);
+      // A read in flight is abandoned, because its response may predate the release.
+      return sendIfDue({ ...state, inFlight: undefined, mustRead: true, dueMs: now }, [], now);
     case "tick": {
       const isLost = state.inFlight !== undefined && now >= state.inFlight.sentMs + REQUEST_LOST_MS;
       return isLost ? onFailed(state, now) : sendIfDue(state, [], now);
@@ -247,6 +241,7 @@ function onAnswered(state: LeaderState, lease: LeaderLease | undefined, now: num
     ...base,
     lease,
     changedMs: isChanged ? now : state.changedMs,
+    highestLeaseSeconds: Math.max(state.highestLeaseSeconds, lease.leaseSeconds),
     highestVersion: rolledBack
       ? lease.resourceVersion
       : higherResourceVersion(state.highestVersion, lease.resourceVersion),
@@ -263,7 +258,7 @@ function isSameLease(lease: LeaderLease, previous: LeaderLease | undefined): boo
 
 /** A successful write makes this process the leader, counted from when the request was sent. */
 function extendLeadership(state: LeaderState, sentMs: number, now: number): Transition {
-  const untilMs = sentMs + state.timing.deadlineMs;
+  const untilMs = sentMs + leaderTiming(state.leaseSeconds).deadlineMs;
   if (state.stopping !== "no" || now >= untilMs) return { state, effects: [] };
   const effects: LeaderEffect[] = state.leadsUntilMs === undefined ? [{ type: "leading" }] : [];
   return { state: { ...state, leadsUntilMs: untilMs }, effects };
@@ -279,7 +274,7 @@ function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: nu
   // The Lease is no longer ours, so there is nothing to release.
   if (state.inFlight?.call.type === "release") return finish(base, effects);
   // The leader must retry before its deadline. For a standby, a refusal usually means that another replica was faster.
-  const waitMs = state.leadsUntilMs === undefined ? state.timing.renewMs : RETRY_MS;
+  const waitMs = state.leadsUntilMs === undefined ? STANDBY_RETRY_MS : RETRY_MS;
   return sendIfDue({ ...base, dueMs: now + Math.max(waitMs, retryAfterMs ?? 0) }, effects, now);
 }
 
@@ -300,13 +295,23 @@ function onFailed(
 /** Schedules the next call after the regular interval, or when the Lease can be taken if that is sooner. */
 function scheduleNextCall(state: LeaderState, now: number): LeaderState {
   const draw = drawRandom(state.random);
-  const intervalMs = addJitter(state.timing.renewMs, JITTER, draw.value);
+  // A standby keeps up with a leader that has a lower setting.
+  const { renewMs } = leaderTiming(Math.min(state.leaseSeconds, state.lease?.leaseSeconds ?? DEFAULT_LEASE_SECONDS));
+  const intervalMs = addJitter(renewMs, JITTER, draw.value);
   const next: LeaderState = { ...state, random: draw.next, dueMs: now + intervalMs };
   if (state.leadsUntilMs !== undefined && state.wantsEarlyRenewal)
     return { ...next, dueMs: now + EARLY_RENEWAL_GAP_MS };
   if (state.leadsUntilMs !== undefined || state.lease === undefined) return next;
-  const takeAt = canTakeImmediately(state, state.lease) ? now : state.changedMs + state.timing.durationMs;
+  const takeAt = canTakeImmediately(state, state.lease) ? now : state.changedMs + takeOverMs(state);
   return { ...next, dueMs: Math.min(next.dueMs, Math.max(now, takeAt)) };
+}
+
+/**
+ * How long the Lease must stay unchanged before this replica takes it. A deleted or restored Lease does not show the
+ * acting leader's duration, so the longest known one applies.
+ */
+function takeOverMs({ lease, isLeaseSuspect, highestLeaseSeconds }: LeaderState): number {
+  return leaderTiming(lease === undefined || isLeaseSuspect ? highestLeaseSeconds : lease.leaseSeconds).durationMs;
 }
 
 /**
@@ -323,9 +328,7 @@ function canTakeImmediately(state: LeaderState, lease: LeaderLease): boolean {
  * A standby that saw the Lease disappear waits `durationMs`, because the leader may not have noticed the deletion yet.
  */
 function canCreate(state: LeaderState, now: number): boolean {
-  return (
-    state.highestVersion === "" || state.leadsUntilMs !== undefined || now - state.changedMs >= state.timing.durationMs
-  );
+  return state.highestVersion === "" || state.leadsUntilMs !== undefined || now - state.changedMs >= takeOverMs(state);
 }
 
 function nextCall(state: LeaderState, now: number): LeaderCall {
@@ -334,7 +337,7 @@ function nextCall(state: LeaderState, now: number): LeaderCall {
   if (!state.hasObserved || state.mustRead) return { type: "read" };
   if (lease === undefined) return canCreate(state, now) ? { type: "create" } : { type: "read" };
   if (lease.holder === state.identity && !state.isLeaseSuspect) return { type: "renew" };
-  if (canTakeImmediately(state, lease) || now - state.changedMs >= state.timing.durationMs)
+  if (canTakeImmediately(state, lease) || now - state.changedMs >= takeOverMs(state))
     return { type: "take", from: lease };
   return { type: "read" };
 }

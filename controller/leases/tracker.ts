@@ -2,10 +2,10 @@
  * Records when this process saw each node's Lease renewed, and judges the Lease's age. Times are monotonic
  * milliseconds. Mutated in place and uses no clock.
  */
-import { isRenewed, LEASE_EXPIRY_MS, type Renewal } from "../../lib/model/speaker-lease.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
+import { isRenewed, type Renewal } from "../../lib/model/speaker-lease.ts";
 
 const TIMEOUTS_MS = {
-  speaker: LEASE_EXPIRY_MS,
   /** By default, a kubelet renews its Lease every 10 to 10.4 s. */
   kubelet: 11_000,
   /** A speaker that has stopped is no longer probing the foreign hosts that it reported. */
@@ -13,6 +13,7 @@ const TIMEOUTS_MS = {
 };
 
 interface AgeOptions {
+  /** Replaces the duration in the Lease. */
   readonly timeout?: keyof typeof TIMEOUTS_MS;
   /** Renewals may have failed or been missed until then, as in an API server outage. The age counts from no earlier. */
   readonly sinceMs?: number;
@@ -36,7 +37,7 @@ export class LeaseTracker {
       return false;
     }
     if (!this.isUnseen(node, lease)) return false;
-    const renewal = { instance: lease.instance, renewTime: lease.renewTime };
+    const renewal = { instance: lease.instance, renewTime: lease.renewTime, leaseSeconds: lease.leaseSeconds };
     this.#entries.set(node, { renewal, renewedMs: nowMs, isFirstSeen: !this.#entries.has(node) });
     this.#latestRenewalMs = nowMs;
     return true;
@@ -64,8 +65,9 @@ export class LeaseTracker {
   }
 
   /** When the Lease expires, unless it is renewed. */
-  expiryMs(node: string, { timeout = "speaker", sinceMs = Number.NEGATIVE_INFINITY }: AgeOptions = {}): number {
-    return Math.max(this.renewedMs(node), sinceMs) + TIMEOUTS_MS[timeout];
+  expiryMs(node: string, { timeout, sinceMs = Number.NEGATIVE_INFINITY }: AgeOptions = {}): number {
+    const leaseSeconds = this.#entries.get(node)?.renewal.leaseSeconds ?? DEFAULT_LEASE_SECONDS;
+    return Math.max(this.renewedMs(node), sinceMs) + (timeout ? TIMEOUTS_MS[timeout] : leaseSeconds * 1_000);
   }
 
   /** When any Lease was last renewed, including those deleted since. */

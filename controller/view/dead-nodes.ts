@@ -10,7 +10,7 @@ import { announcementMode } from "../../lib/model/bgp/rules.ts";
 import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
-import { isProxyUnseen, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { isProxyUnseen, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { isSteerable, readSteeringReport } from "../../lib/model/steering.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { vipsOfService } from "../ipam/allocation/allocations.ts";
@@ -19,7 +19,7 @@ import {
   type ClusterView,
   hasActiveController,
   hasSpeakerLeaseExpired,
-  MISSED_RENEWAL_MS,
+  missedRenewalMs,
   speakerLeaseAgeMs,
 } from "./view.ts";
 
@@ -83,7 +83,7 @@ export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvide
     return view.wallMs - Date.parse(lease.renewTime) < NOT_READY_AFTER_MS ? "speaker-lease" : undefined;
   };
   const overdue = speakers.filter(
-    ({ node }) => readyNodes.has(node) && speakerLeaseAgeMs(view, node) > MISSED_RENEWAL_MS,
+    (lease) => readyNodes.has(lease.node) && speakerLeaseAgeMs(view, lease.node) > missedRenewalMs(lease),
   );
   return new Map(
     overdue.flatMap((lease) => {
@@ -97,9 +97,12 @@ export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvide
  * Whether the kubelet stopped together with the speaker whose Lease has expired. Both renewal times come from the same
  * node's clock. One that looks recent here only delays the warning, since the kubelet's next renewal may not be due yet.
  */
-function hasKubeletStopped({ wallMs }: ClusterView, { renewTime }: SpeakerLease, kubeletRenewTime: string): boolean {
+function hasKubeletStopped({ wallMs }: ClusterView, lease: SpeakerLease, kubeletRenewTime: string): boolean {
   const kubeletMs = Date.parse(kubeletRenewTime);
-  return kubeletMs - Date.parse(renewTime) <= MISSED_RENEWAL_MS && Math.abs(wallMs - kubeletMs) > KUBELET_OVERDUE_MS;
+  return (
+    kubeletMs - Date.parse(lease.renewTime) <= missedRenewalMs(lease) &&
+    Math.abs(wallMs - kubeletMs) > KUBELET_OVERDUE_MS
+  );
 }
 
 /**
@@ -107,11 +110,11 @@ function hasKubeletStopped({ wallMs }: ClusterView, { renewTime }: SpeakerLease,
  * after the node's addresses have moved, but the holder record stays. It does not name the previous holder, so the two
  * are matched by time. If the nodes' clocks differ, the match is missed and the weaker evidence remains.
  */
-function precedesFailover({ vips }: ClusterView, { renewTime }: SpeakerLease): boolean {
+function precedesFailover({ vips }: ClusterView, { renewTime, leaseSeconds }: SpeakerLease): boolean {
   return vips.some(({ holder }) => {
     if (holder?.reason !== "holder-unreachable") return false;
     const delayMs = Date.parse(holder.since) - Date.parse(renewTime);
-    return delayMs > -SINCE_PRECISION_MS && delayMs < LEASE_EXPIRY_MS;
+    return delayMs > -SINCE_PRECISION_MS && delayMs < leaseSeconds * 1_000;
   });
 }
 

@@ -5,9 +5,10 @@
 
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { LeaderLease } from "../../lib/model/leader-lease.ts";
+import { DEFAULT_LEASE_SECONDS, scaleToLease } from "../../lib/model/lease-seconds.ts";
 import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
-import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import type { Renewal, SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { PlanContext } from "../ipam/context.ts";
 
@@ -56,20 +57,25 @@ interface LeaseAges {
 
 export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs" | "leaseAges">;
 
-/** Speakers renew their Leases every 3 s, with 20% jitter, and the controller every 2 s. */
-export const MISSED_RENEWAL_MS = 4_000;
+/** By default, speakers renew their Leases every 3 s, with 20% jitter, and the controller every 2 s. */
+export function missedRenewalMs({ leaseSeconds }: Renewal): number {
+  return scaleToLease(4_000, leaseSeconds);
+}
 
 export function speakerLeaseAgeMs({ leaseAges }: LeaseView, node: string): number {
   return leaseAges.speakers.get(node) ?? 0;
 }
 
 export function hasSpeakerLeaseExpired(view: LeaseView, node: string): boolean {
-  return speakerLeaseAgeMs(view, node) >= LEASE_EXPIRY_MS;
+  const ageMs = speakerLeaseAgeMs(view, node);
+  // Spares a search for each healthy node.
+  if (ageMs < DEFAULT_LEASE_SECONDS * 1_000) return false;
+  return ageMs >= (view.speakers.find((lease) => lease.node === node)?.leaseSeconds ?? 0) * 1_000;
 }
 
 /** Whether a controller is the leader. Without one, no Service gets an address. */
 export function hasActiveController({ controller, leaseAges }: LeaseView): boolean {
-  return controller !== undefined && controller.holder !== "" && leaseAges.controller < LEASE_EXPIRY_MS;
+  return controller !== undefined && controller.holder !== "" && leaseAges.controller < controller.leaseSeconds * 1_000;
 }
 
 export function noControllerMessage({ namespace }: ClusterView): string {

@@ -1,5 +1,7 @@
 /** The data that the web UI shows: the output of `kubectl berth status` and the most recent moves. */
+
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
+import { scaleToLease } from "../../lib/model/lease-seconds.ts";
 import { formatSessionRow } from "../view/bgp.ts";
 import type { Move } from "../view/moves.ts";
 import { clusterProblem, formatProblem, type Problem } from "../view/problems.ts";
@@ -18,8 +20,8 @@ export const MAX_MOVES = 20;
 /** How long an address is highlighted after a move. */
 const MOVE_HIGHLIGHT_MS = 60_000;
 /**
- * The controller's Lease changes every 2 s, and within 10 s after a leader dies. If no change is seen for longer than
- * this, the API server must be unreachable.
+ * By default, the controller's Lease changes every 2 s, and within 10 s after a leader dies. If no change is seen for
+ * longer than this, the API server must be unreachable.
  */
 const API_UNRESPONSIVE_MS = 12_000;
 
@@ -71,7 +73,7 @@ export interface TimedMove extends Move {
 
 /** `leaseUnchangedMs` is the time since the controller's Lease was last seen to change. */
 export function buildPageState(view: ClusterView, moves: readonly TimedMove[], leaseUnchangedMs: number): PageState {
-  const isApiUnresponsive = leaseUnchangedMs > API_UNRESPONSIVE_MS;
+  const isApiUnresponsive = leaseUnchangedMs > scaleToLease(API_UNRESPONSIVE_MS, view.controller?.leaseSeconds);
   const status = buildStatus(view);
   const moved = new Set(
     moves.flatMap(({ address, atMs }) => (view.wallMs - atMs < MOVE_HIGHLIGHT_MS ? [address] : [])),

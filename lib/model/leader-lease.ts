@@ -4,9 +4,12 @@ import { MARK_PODS_ANNOTATION, MARK_SCOPE_ANNOTATION, type MarkPodsStatus } from
 import { asInteger, asText, fields, type Json, parseMeta } from "./decode.ts";
 import { DHCP_REQUESTS_ANNOTATION } from "./dhcp.ts";
 import { REPORT_IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
+import { parseLeaseSeconds } from "./lease-seconds.ts";
 
 /** The Lease's name, in Berth's namespace. */
 export const LEADER_LEASE = "berth-controller";
+/** Its `spec.leaseDurationSeconds` with the default `leaseSeconds`. */
+export const LEADER_DURATION_SECONDS = 8;
 
 /** The fields of the Lease that the election uses. */
 export interface LeaderLease {
@@ -17,6 +20,8 @@ export interface LeaderLease {
   readonly transitions: number;
   /** Kept as text. It only distinguishes one renewal from the next and is never compared with a clock. */
   readonly renewTime: string;
+  /** The leader's setting. It may be slightly too high, because the Lease's duration is rounded up to a second. */
+  readonly leaseSeconds: number;
   /** For diagnosis only. Absent if markPodsNotReady is off. */
   readonly markPods?: Exclude<MarkPodsStatus, "false">;
   /** The input of `parseMarkScope`. Absent if the Lease has no such annotation. */
@@ -40,6 +45,7 @@ export function parseLeaderLease(raw: Json): LeaderLease {
     holder: asText(spec["holderIdentity"]) ?? "",
     transitions: asInteger(spec["leaseTransitions"]) ?? 0,
     renewTime: asText(spec["renewTime"]) ?? "",
+    leaseSeconds: parseLeaseSeconds(raw, LEADER_DURATION_SECONDS),
     ...(markPods === "true" || markPods === "forbidden" ? { markPods } : {}),
     ...(markScopeText === undefined ? {} : { markScopeText }),
     ...(meta.annotations[REPORT_IPV6_PREFIXES_ANNOTATION] === "true" ? { asksForIpv6Prefixes: true } : {}),

@@ -15,6 +15,7 @@ import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, te
 import { DHCP_REPORTS_ANNOTATION } from "./dhcp.ts";
 import { IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
+import { parseLeaseSeconds } from "./lease-seconds.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 import { NFTABLES_ANNOTATION } from "./nftables-report.ts";
 import {
@@ -33,12 +34,6 @@ export const SPEAKER_LEASE_SELECTOR = `${COMPONENT_LABEL}=${SPEAKER_COMPONENT}`;
 export const CONTROLLER_COMPONENT = "controller";
 /** Selects the Leases of the speakers and of the controller. */
 export const LEASE_SELECTOR = `${COMPONENT_LABEL} in (${SPEAKER_COMPONENT},${CONTROLLER_COMPONENT})`;
-
-/**
- * A Lease that is not renewed for this long has expired: its speaker is dead, cut off or hung. This leaves room for
- * three renewals, including jitter and timeouts.
- */
-export const LEASE_EXPIRY_MS = 10_000;
 
 /** The node's network interfaces (`SpeakerNodeInfo.interfaces`), as JSON. */
 export const INTERFACES_ANNOTATION = "berth.dev/interfaces";
@@ -172,6 +167,8 @@ export interface SpeakerLease {
   readonly transitions: number;
   /** In RFC 3339 format. The value is informational: only a change counts as a sign of life (see isRenewed). */
   readonly renewTime: string;
+  /** The Lease expires if it is not renewed for this long: its speaker is then dead, cut off or hung. */
+  readonly leaseSeconds: number;
   readonly nodeInfo: SpeakerNodeInfo;
   /**
    * The speaker is shutting down and gives up all its addresses. For each, the next eligible node takes over at once.
@@ -204,11 +201,12 @@ export function isSamePod(left: string, right: string): boolean {
 }
 
 /** The fields of a Lease that a renewal changes. */
-export type Renewal = Pick<SpeakerLease, "instance" | "renewTime">;
+export type Renewal = Pick<SpeakerLease, "instance" | "renewTime" | "leaseSeconds">;
 
 export function parseRenewal(raw: Json): Renewal {
   const spec = fields(fields(raw)["spec"]);
-  return { instance: asText(spec["holderIdentity"]) ?? "", renewTime: asText(spec["renewTime"]) ?? "" };
+  const leaseSeconds = parseLeaseSeconds(raw);
+  return { instance: asText(spec["holderIdentity"]) ?? "", renewTime: asText(spec["renewTime"]) ?? "", leaseSeconds };
 }
 
 /**
@@ -325,7 +323,7 @@ export function serializeSpeakerLease(lease: SpeakerLease): Json {
     spec: {
       ...(lease.instance === "" ? {} : { holderIdentity: lease.instance }),
       ...(lease.renewTime === "" ? {} : { renewTime: lease.renewTime }),
-      leaseDurationSeconds: LEASE_EXPIRY_MS / 1_000,
+      leaseDurationSeconds: lease.leaseSeconds,
       leaseTransitions: lease.transitions,
     },
   };
@@ -351,13 +349,13 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   if (!name.startsWith(NAME_PREFIX)) return undefined;
   const annotations = fields(meta["annotations"]);
   const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
-  const { instance, renewTime } = parseRenewal(raw);
+  const renewal = parseRenewal(raw);
+  const { instance } = renewal;
   const ipv6PrefixesJson = currentReportJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
   const dhcpReportsJson = currentReportJson(asText(annotations[DHCP_REPORTS_ANNOTATION]), instance);
   return {
     node: name.slice(NAME_PREFIX.length),
-    instance,
-    renewTime,
+    ...renewal,
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
     foreignHostsJson: currentReportJson(asText(annotations[FOREIGN_HOSTS_ANNOTATION]), instance),

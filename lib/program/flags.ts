@@ -3,6 +3,7 @@
  * flag values.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { DEFAULT_LEASE_SECONDS, MAX_LEASE_SECONDS } from "../model/lease-seconds.ts";
 import { LOG_LEVELS, type LogLevel } from "../runtime/log.ts";
 import { STARTUP_SOCKET_VARIABLE } from "./startup-socket.ts";
 import { version } from "./version.ts";
@@ -13,6 +14,7 @@ export interface CommonFlags {
   readonly podUid: string;
   readonly kubeconfig: string | undefined;
   readonly logLevel: LogLevel;
+  readonly leaseSeconds: number;
   readonly healthHost: string;
   readonly healthPort: number;
   /** The name of the abstract Unix socket on which the program answers its pod's startup probe; "" for none. */
@@ -81,7 +83,18 @@ export function addCommonFlags(
         .env(STARTUP_SOCKET_VARIABLE)
         .default(""),
     )
+    .addOption(leaseSecondsOption())
     .allowExcessArguments(false);
+}
+
+function leaseSecondsOption(): Option {
+  return new Option(
+    "--lease-seconds <seconds>",
+    `Duration of the speakers' Leases, from ${DEFAULT_LEASE_SECONDS} to ${MAX_LEASE_SECONDS}. The leader's Lease scales with it. A higher value writes less to the cluster's datastore, but some failures take longer to detect. Set the same value on the controller and the speaker`,
+  )
+    .env("BERTH_LEASE_SECONDS")
+    .default(DEFAULT_LEASE_SECONDS)
+    .argParser((text) => parseIntegerInRange(text, DEFAULT_LEASE_SECONDS, MAX_LEASE_SECONDS));
 }
 
 export function parseNonEmpty(text: string): string {

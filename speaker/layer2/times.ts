@@ -55,7 +55,10 @@ export const TIMES = {
    */
   brokenPathBackoffMs: 30_000,
   brokenPathBackoffMaxMs: 3_600_000,
-  /** A broken path is reported once the peer has not replied for this long while still renewing its Lease. */
+  /**
+   * A broken path is reported once the peer has not replied for this long while still renewing its Lease. Scales with
+   * `leaseSeconds`, so that a dead peer misses a renewal first.
+   */
   brokenPathReportMs: 5_000,
   /**
    * How long a new speaker waits before taking addresses that have no holder, so that speakers that start together

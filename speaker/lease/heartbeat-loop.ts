@@ -29,6 +29,7 @@ interface HeartbeatOptions extends LeaseLoopDeps {
   readonly node: string;
   /** The ID of this speaker process, which is written as the Lease's holderIdentity. */
   readonly instance: string;
+  readonly leaseSeconds: number;
   readonly onEvent: (event: HeartbeatEvent) => void;
   readonly random: Random;
 }
@@ -44,7 +45,12 @@ export class Heartbeat {
     this.#options = options;
     this.#loop = new LeaseLoop(
       {
-        initialState: initialHeartbeat(options.node, options.instance, randomSeed(options.random)),
+        initialState: initialHeartbeat(
+          options.node,
+          options.instance,
+          randomSeed(options.random),
+          options.leaseSeconds,
+        ),
         step: stepHeartbeat,
         send: async (call, timeoutMs) => parseLeaseOrThrow(await this.#sendRequest(call, timeoutMs)),
         onOutcome: (call, outcome, durationMs) => {
@@ -145,8 +151,8 @@ export class Heartbeat {
   }
 
   #sendRequest(call: LeaseCall, timeoutMs: number): Promise<Json> {
-    const { api, namespace, node, instance, clock } = this.#options;
-    const request = buildLeaseRequest(call, { namespace, node, instance, wallMs: clock.wallMs() });
+    const { api, namespace, node, instance, leaseSeconds, clock } = this.#options;
+    const request = buildLeaseRequest(call, { namespace, node, instance, leaseSeconds, wallMs: clock.wallMs() });
     if (request.verb === "get") return api.get(request.path, { timeoutMs });
     if (request.verb === "create") return this.#createLease(request.path, request.body, timeoutMs);
     return api.patch(request.path, "json", request.body, { timeoutMs });

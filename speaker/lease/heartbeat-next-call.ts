@@ -8,7 +8,6 @@ import {
 } from "../../lib/model/speaker-lease.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { HeartbeatState, LeaseCall } from "./heartbeat-types.ts";
-import { TAKE_OVER_MS } from "./timings.ts";
 
 /**
  * The acting process removes `next-instance` after this time. Otherwise it might later hand the Lease to a process that
@@ -36,7 +35,7 @@ export function nextCall(state: HeartbeatState, now: number): LeaseCall | "end" 
 }
 
 /** The node info to write; undefined if the Lease already has it, or if it is not known yet. */
-function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
+export function nodeInfoToWrite(state: HeartbeatState): SpeakerNodeInfo | undefined {
   if (state.nodeInfo === undefined) return undefined;
   const { nodeInfo, lease } = state;
   const isPublished =
@@ -80,7 +79,8 @@ function nextCallWhileWaiting(state: HeartbeatState, now: number): LeaseCall {
   if (!state.isLeaseKnown || state.mustRead || nodeInfo === undefined) return { type: "read" };
   if (lease === undefined) return { type: "create", nodeInfo };
   const isFree = lease.instance === "" || isSamePod(lease.instance, state.instance);
-  if (isFree || now - state.lastRenewalSeenMs >= TAKE_OVER_MS) return { type: "take", from: lease, nodeInfo };
+  if (isFree || now - state.lastRenewalSeenMs >= lease.leaseSeconds * 1_000)
+    return { type: "take", from: lease, nodeInfo };
   return shouldQueue(state, lease) ? { type: "queue", from: lease } : { type: "read" };
 }
 

@@ -32,6 +32,7 @@ interface LeaseContext {
   readonly namespace: string;
   readonly node: string;
   readonly instance: string;
+  readonly leaseSeconds: number;
   /** The wall-clock time to write as renewTime. */
   readonly wallMs: number;
 }
@@ -97,6 +98,7 @@ function newLease(nodeInfo: SpeakerLease["nodeInfo"], context: LeaseContext): Js
     instance: context.instance,
     transitions: 0,
     renewTime: microTime(context.wallMs),
+    leaseSeconds: context.leaseSeconds,
     nodeInfo,
     leaving: false,
     nextInstance: "",
@@ -127,6 +129,7 @@ function takeOverPatch(call: Extract<LeaseCall, { type: "take" }>, context: Leas
     { op: "add", path: "/spec/holderIdentity", value: context.instance },
     { op: "add", path: "/spec/acquireTime", value: time },
     { op: "add", path: "/spec/renewTime", value: time },
+    setDuration(context),
     { op: "add", path: "/spec/leaseTransitions", value: transitions + 1 },
   ];
 }
@@ -136,6 +139,7 @@ function renewalPatch(call: Extract<LeaseCall, { type: "renew" }>, context: Leas
   const operations: PatchOperation[] = [
     ...testHolderIdentity(context),
     { op: "add", path: "/spec/renewTime", value: microTime(context.wallMs) },
+    setDuration(context),
     // managedFields would be a third of every response and watch event. This value clears them (Kubernetes
     // documentation, "Server-Side Apply", "Clearing managedFields").
     { op: "add", path: "/metadata/managedFields", value: [{}] },
@@ -189,6 +193,10 @@ function handOverPatch(
 
 function leaseLabels({ meta }: SpeakerLease, nodeInfo: SpeakerLease["nodeInfo"]): Json {
   return { ...meta.labels, ...nodeInfoLabels(nodeInfo), [COMPONENT_LABEL]: SPEAKER_COMPONENT };
+}
+
+function setDuration({ leaseSeconds }: LeaseContext): PatchOperation {
+  return { op: "add", path: "/spec/leaseDurationSeconds", value: leaseSeconds };
 }
 
 function testHolderIdentity(context: LeaseContext): readonly PatchOperation[] {

@@ -51,6 +51,8 @@ export type LeaseCall =
 export interface HeartbeatState {
   readonly node: string;
   readonly instance: string;
+  /** This process's setting. The Lease has its predecessor's until this process first writes it. */
+  readonly leaseSeconds: number;
   readonly role: HeartbeatRole;
   readonly started: boolean;
   /** The Lease as last seen; undefined if it does not exist or has not been read yet. */

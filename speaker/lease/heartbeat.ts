@@ -12,7 +12,7 @@
  * The diagram shows the roles of a process. The labels on the first arrow describe the Lease. For example, a waiting
  * process starts acting if the Lease is absent, or is held by a dead process of its own pod.
  *
- *     waiting ──absent, released, not renewed for 10 s, own pod's dead process, or handed over──▶ acting
+ *     waiting ──absent, released, expired, own pod's dead process, or handed over──▶ acting
  *     acting ──another instance in the Lease──▶ lost        acting ──SIGTERM and a next instance──▶ handed ──▶ ended
  *                                                           acting ──SIGTERM, leaving, release──▶ ended
  *
@@ -24,13 +24,14 @@ import {
   higherResourceVersion,
   indicatesEtcdRestore,
 } from "../../lib/kube/resource-version.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import { isRenewed, isSamePod, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
 import { addJitter, backoffMs } from "../../lib/rate/backoff.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
 import { drawRandom } from "../../lib/runtime/random.ts";
-import { hasUrgentNodeInfo, nextCall, shouldQueue } from "./heartbeat-next-call.ts";
+import { hasUrgentNodeInfo, nextCall, nodeInfoToWrite, shouldQueue } from "./heartbeat-next-call.ts";
 import type { HeartbeatEffect, HeartbeatInput, HeartbeatState, HeartbeatStep } from "./heartbeat-types.ts";
-import { RENEW_JITTER, RENEW_MS, TAKE_OVER_MS } from "./timings.ts";
+import { DEFAULT_RENEW_MS, RENEW_JITTER, renewMs } from "./timings.ts";
 
 export const REQUEST_TIMEOUT_MS = 2_000;
 /** A request with no outcome after this long counts as failed, even if the HTTP client never reports back. */
@@ -40,8 +41,9 @@ const REQUEST_LOST_MS = 3_000;
  * these requests is served.
  */
 const RETRY_MS = 1_000;
-/** The first retry delay after the API server rejects a call. It doubles with each rejection, up to RENEW_MS. */
+/** The first retry delay after the API server rejects a call. It doubles with each rejection, up to the maximum. */
 const REFUSED_MIN_MS = 100;
+const REFUSED_MAX_MS = 3_000;
 /** Changes to the node info, such as a flapping link, cause at most one write per interval. */
 const MIN_WRITE_INTERVAL_MS = 200;
 /**
@@ -59,10 +61,16 @@ interface Transition {
   readonly effects: readonly HeartbeatEffect[];
 }
 
-export function initialHeartbeat(node: string, instance: string, seed: number): HeartbeatState {
+export function initialHeartbeat(
+  node: string,
+  instance: string,
+  seed: number,
+  leaseSeconds = DEFAULT_LEASE_SECONDS,
+): HeartbeatState {
   return {
     node,
     instance,
+    leaseSeconds,
     role: { type: "waiting" },
     started: false,
     lease: undefined,
@@ -160,7 +168,7 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   );
   const transition = applyLease(afterCall.state, input.lease, rolledBack, now);
   return sendDueCall(
-    scheduleNextCall(transition.state, now),
+    scheduleNextCall(transition.state, now, isRenewal),
     [...effects, ...afterCall.effects, ...transition.effects],
     now,
   );
@@ -175,7 +183,7 @@ function onRefused(state: HeartbeatState, retryAfterMs: number | undefined, now:
   const effects: HeartbeatEffect[] = [{ type: "api-responded", restored: state.apiStatus === "lost" }];
   const call = state.inFlight?.call.type;
   if (call === "unqueue") return endHeartbeat({ ...state, inFlight: undefined }, effects);
-  const backoff = backoffMs({ minMs: REFUSED_MIN_MS, maxMs: RENEW_MS }, state.refusals);
+  const backoff = backoffMs({ minMs: REFUSED_MIN_MS, maxMs: REFUSED_MAX_MS }, state.refusals);
   const next: HeartbeatState = {
     ...state,
     inFlight: undefined,
@@ -213,15 +221,18 @@ function onFailed(
 }
 
 /** Schedules the next call after a response: at once if work is pending, otherwise after the regular interval. */
-function scheduleNextCall(state: HeartbeatState, now: number): HeartbeatState {
+function scheduleNextCall(state: HeartbeatState, now: number, hasRenewed = false): HeartbeatState {
   const drawn = drawRandom(state.random);
-  const dueMs = now + addJitter(callIntervalMs(state), RENEW_JITTER, drawn.value);
+  const dueMs = now + addJitter(callIntervalMs(state, hasRenewed), RENEW_JITTER, drawn.value);
   return callSoonerIfWorkPending({ ...state, random: drawn.next, dueMs }, now);
 }
 
-function callIntervalMs(state: HeartbeatState): number {
+function callIntervalMs(state: HeartbeatState, hasRenewed: boolean): number {
   if (state.role.type === "handed") return HANDED_POLL_MS;
-  return state.role.type === "waiting" ? WAIT_POLL_MS : RENEW_MS;
+  if (state.role.type === "waiting") return WAIT_POLL_MS;
+  // After a read, a renewal is outstanding: the last one was rejected, or the Lease was just handed to this process and
+  // may still have a shorter duration.
+  return hasRenewed ? renewMs(state.leaseSeconds) : DEFAULT_RENEW_MS;
 }
 
 /** Moves the next call to an earlier time if there is something to write. */
@@ -232,7 +243,7 @@ function callSoonerIfWorkPending(state: HeartbeatState, now: number): HeartbeatS
   if (state.role.type === "waiting") {
     if (state.nodeInfo === undefined) return state;
     const isFree = lease.instance === "" || isSamePod(lease.instance, state.instance);
-    return dueBy(isFree || shouldQueue(state, lease) ? now : state.lastRenewalSeenMs + TAKE_OVER_MS);
+    return dueBy(isFree || shouldQueue(state, lease) ? now : state.lastRenewalSeenMs + lease.leaseSeconds * 1_000);
   }
   if (state.role.type !== "acting") return state;
   // Write at once if the Lease no longer names this process, or if the next step of the shutdown is due.
@@ -255,8 +266,12 @@ function onNodeInfo(state: HeartbeatState, nodeInfo: SpeakerNodeInfo, now: numbe
 
 /** Moves the next call to an earlier time if a change to the node info should not wait for the regular renewal. */
 function callSoonerForNodeInfo(state: HeartbeatState, now: number): HeartbeatState {
-  if (state.role.type !== "acting" || !hasUrgentNodeInfo(state)) return state;
-  return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, state.lastWriteMs + MIN_WRITE_INTERVAL_MS)) };
+  if (state.role.type !== "acting") return state;
+  const isUrgent = hasUrgentNodeInfo(state);
+  // Other changes wait for the regular renewal, but a longer Lease must not delay them further.
+  if (!isUrgent && (state.leaseSeconds === DEFAULT_LEASE_SECONDS || nodeInfoToWrite(state) === undefined)) return state;
+  const writeMs = state.lastWriteMs + (isUrgent ? MIN_WRITE_INTERVAL_MS : DEFAULT_RENEW_MS);
+  return { ...state, dueMs: Math.min(state.dueMs, Math.max(now, writeMs)) };
 }
 
 /** Sends the next call if it is due and no request is in flight. */

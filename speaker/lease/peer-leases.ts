@@ -1,21 +1,22 @@
 /**
  * Tracks the Leases of all speakers, to decide which are alive and which node each MAC belongs to.
  *
- * A Lease has expired when the process that it names has not renewed it for 10 s on this node's monotonic clock. Writes
- * by other processes are no sign of life.
+ * A Lease has expired when the process that it names has not renewed it for its duration, 10 s by default, on this
+ * node's monotonic clock. Writes by other processes are no sign of life.
  *
  * A missing renewal means something only while the API watch delivers events, and a broken watch looks like an idle
- * one. This node tests the watch with its own Lease, which it renews every 3 s and receives through the same watch.
+ * one. This node tests the watch with its own Lease, whose renewals it receives through the same watch.
  * While our own renewals are not seen, no Lease is declared expired. After an API outage, a pause of this process or a
  * dead watch, the age of every Lease restarts when our next renewal is seen. Otherwise all nodes would look dead.
  */
 
 import { withChanges } from "../../lib/collections/sharded-map.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import { interfaceMacs } from "../../lib/model/speaker-interface.ts";
-import { isRenewed, LEASE_EXPIRY_MS, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import { isRenewed, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { WallMsOf } from "../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../lib/runtime/errors.ts";
-import { LEASE_MISSED_MS, WATCH_OUTAGE_MS } from "./timings.ts";
+import { leaseMissedMs, watchOutageMs } from "./timings.ts";
 
 /** If a successful renewal does not come through the watch within this time, the watch is dead. */
 export const WATCH_LAG_MAX_MS = 3_000;
@@ -82,9 +83,9 @@ interface PeersStep {
 }
 
 export type LeaseStatus =
-  /** Renewed within the last 10 s. */
+  /** Renewed within its duration. */
   | "fresh"
-  /** The Lease has gone unrenewed, or has been missing, for 10 s during which the watch was working. */
+  /** The Lease has gone unrenewed, or has been missing, for its duration while the watch was working. */
   | "expired"
   /** The node's last process released it on shutdown (holderIdentity is empty). */
   | "released"
@@ -139,17 +140,29 @@ export function getLeaseStatus(state: PeersState, node: string, now: number): Le
   if (now >= expiryMs(state, peer)) return "expired";
   // The age may be low only because it restarted after a watch outage. Without a recent renewal, the node may be alive
   // or dead.
-  return peer.present && now - peer.changedMs < LEASE_EXPIRY_MS ? "fresh" : "unknown";
+  return peer.present && now - peer.changedMs < leaseSecondsOf(state, peer) * 1_000 ? "fresh" : "unknown";
 }
 
 /** The status and the timer share this sum. A subtraction could round differently, and so miss the expiry. */
 function expiryMs(state: PeersState, peer: PeerLease): number {
-  return Math.max(peer.changedMs, state.countFromMs) + LEASE_EXPIRY_MS;
+  return Math.max(peer.changedMs, state.countFromMs) + leaseSecondsOf(state, peer) * 1_000;
+}
+
+/**
+ * The duration by which this node judges a peer's Lease. It is never shorter than that of this node's own Lease, whose
+ * renewals must reveal a dead watch before any peer seems overdue.
+ */
+export function leaseSecondsOf(state: PeersState, peer: PeerLease | undefined): number {
+  return Math.max(peer?.lease.leaseSeconds ?? 0, ownLeaseSeconds(state));
+}
+
+function ownLeaseSeconds({ peers, self }: PeersState): number {
+  return peers.get(self)?.lease.leaseSeconds ?? DEFAULT_LEASE_SECONDS;
 }
 
 /** Whether the node has missed at least one renewal. False if its Lease is unknown or our watch is not working. */
 export function hasMissedRenewal(state: PeersState, node: string, now: number): boolean {
-  return (msSinceRenewal(state, node, now) ?? 0) >= LEASE_MISSED_MS;
+  return (msSinceRenewal(state, node, now) ?? 0) >= leaseMissedMs(leaseSecondsOf(state, state.peers.get(node)));
 }
 
 /**
@@ -183,9 +196,9 @@ export function estimateWallClocks({ self, peers }: PeersState, now: Now): WallM
   };
 }
 
-/** True if our own renewal has not come through the watch for WATCH_OUTAGE_MS, or never has. */
+/** True if our own renewal has not come through the watch for `watchOutageMs`, or never has. */
 export function isWatchOutage(state: PeersState, now: number): boolean {
-  return state.selfSeenMs === undefined || now - state.selfSeenMs > WATCH_OUTAGE_MS;
+  return state.selfSeenMs === undefined || now - state.selfSeenMs > watchOutageMs(ownLeaseSeconds(state));
 }
 
 function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersState {
@@ -197,7 +210,9 @@ function onLease(state: PeersState, lease: SpeakerLease, now: number): PeersStat
   const changedMs = wasRenewed ? now : before.changedMs;
   const peers = withChanges(state.peers, [[lease.node, { lease, changedMs, present: true }]]);
   const next = { ...state, peers, macs: updateMacs(state.macs, before, lease, now) };
-  return lease.node === state.self ? onOwnLeaseSeen(next, now) : next;
+  if (lease.node !== state.self) return next;
+  // A new duration changes every peer's expiry, which must not move into the past.
+  return onOwnLeaseSeen(lease.leaseSeconds === ownLeaseSeconds(state) ? next : { ...next, countFromMs: now }, now);
 }
 
 /**

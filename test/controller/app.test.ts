@@ -74,6 +74,7 @@ class Cluster {
     const log: Logger = { ...silentLogger, info: record, warn: record };
     const webUi = () => ({ onWatchEvent: () => {}, onSynced: () => {}, close: () => {} });
     const app = new App({
+      leaseSeconds: 10,
       ...{ api: this.api, clock: this.time, scheduler: this.time, random: seededRandom(1), log },
       ...{ namespace: NAMESPACE, identity: "pod/1", podName: "", classLess: true, probeFreeAddresses: true },
       ...{ concurrency: 1, onLogLevel: () => {}, startWebUi: hasWebUi ? webUi : undefined },

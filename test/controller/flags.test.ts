@@ -11,7 +11,13 @@ describe("flags", () => {
     );
 
   test("have defaults", () => {
-    expect(read()).toMatchObject({ classLess: true, concurrency: 32, healthPort: 7472, logLevel: "info" });
+    expect(read()).toMatchObject({
+      classLess: true,
+      concurrency: 32,
+      leaseSeconds: 10,
+      healthPort: 7472,
+      logLevel: "info",
+    });
   });
 
   test("take the given values", () => {
@@ -24,6 +30,8 @@ describe("flags", () => {
 
   test.each([
     ["--class-less=maybe", "true or false"],
+    ["--lease-seconds=9", "10 to 60"],
+    ["--lease-seconds=61", "10 to 60"],
     ["--concurrency=0", "1 to 256"],
     ["--health-port=70000", "1 to 65535"],
     ["--health-port=x", "1 to 65535"],

@@ -1,7 +1,7 @@
 /** Tests how BGP recovers when a speaker, a node, a router or the API server fails. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, beforeEach, expect, test } from "@jest/globals";
-import { LEASE_EXPIRY_MS } from "../../lib/model/speaker-lease.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import { NamespaceProcess } from "../speaker/network/namespaces.ts";
 import { target } from "./berth.ts";
 import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";
@@ -172,7 +172,7 @@ test("without the API server, the routes stay, and a restarted router gets them 
   const changes = await network.routeChanges(addresses, async () => {
     await lab.stopControlPlane();
     try {
-      await sleep(2 * LEASE_EXPIRY_MS);
+      await sleep(2 * DEFAULT_LEASE_SECONDS * 1_000);
       await network.restartRouter("bird");
       await network.untilNextHops(addresses, ALL_NODES);
     } finally {

@@ -1,8 +1,8 @@
 /**
- * Entry point of `make sim SEED=… RUNS=… NODES=… FAULTS=… OUTAGES=…`. Runs random fault schedules and prints the first
- * failing seeds with their faults, then one hash of all frames and API calls, which a pure refactoring must leave
- * unchanged. It then prints the client outage caused by each fault (over OUTAGES seeds) and the failover time between
- * stalling speakers (over STALLS seeds).
+ * Entry point of `make sim SEED=… RUNS=… NODES=… FAULTS=… OUTAGES=… LEASE_SECONDS=…`. Runs random fault schedules and
+ * prints the first failing seeds with their faults, then one hash of all frames and API calls, which a pure refactoring
+ * must leave unchanged. It then prints the client outage caused by each fault (over OUTAGES seeds) and the failover time
+ * between stalling speakers (over STALLS seeds).
  */
 import { FAULTS } from "./faults.ts";
 import { formatOutageRow, measureOutages, OUTAGE_TABLE_HEADER, percentiles } from "./random/outages.ts";
@@ -21,7 +21,10 @@ function readEnvNumber(name: string, defaultValue: number): number {
 const MAX_PRINTED_FAILURES = 5;
 const first = readEnvNumber("SEED", 1);
 const runs = readEnvNumber("RUNS", 1_000);
+const leaseSeconds = readEnvNumber("LEASE_SECONDS", 10);
+if (leaseSeconds < 10 || leaseSeconds > 60) throw new Error(`LEASE_SECONDS must be from 10 to 60, got ${leaseSeconds}`);
 const options = {
+  leaseSeconds,
   nodes: readEnvNumber("NODES", 3),
   addresses: readEnvNumber("ADDRESSES", 2),
   faults: readEnvNumber("FAULTS", 8),
@@ -46,9 +49,11 @@ if (runs > 0) {
 const seeds = readEnvNumber("OUTAGES", 20);
 if (seeds > 0) {
   console.log(OUTAGE_TABLE_HEADER);
-  for (const fault of FAULTS) console.log(formatOutageRow(measureOutages(fault, first, seeds)));
+  for (const fault of FAULTS) console.log(formatOutageRow(measureOutages(fault, first, seeds, leaseSeconds)));
 }
-const stalled = Array.from({ length: readEnvNumber("STALLS", 20) }, (_, index) => stalledFailoverMs(first + index));
+const stalled = Array.from({ length: readEnvNumber("STALLS", 20) }, (_, index) =>
+  stalledFailoverMs(first + index, leaseSeconds),
+);
 if (stalled.length > 0) {
   const { p50, p99, max } = percentiles(stalled);
   const slow = stalled.flatMap((ms, index) => (ms > STALLED_FAILOVER_MAX_MS ? [first + index] : []));

@@ -4,8 +4,10 @@
  * shutdown.
  */
 
+import { uptime } from "node:os";
 import type { DhcpPoolRequest } from "../../../lib/model/dhcp.ts";
-import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../../lib/model/lease-seconds.ts";
+import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { uplinkTargets } from "../../eligibility/uplink.ts";
 import { startUplinkMonitor } from "../../host/uplink-monitor.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
@@ -147,7 +149,7 @@ export class Layer2Protocol implements Protocol {
     const { flags, node, clock, heartbeat, proxy } = this.#context;
     const lease = this.state.peerLeases.peers.get(node)?.lease;
     proxy.startWait();
-    if (wasProxyReady(lease, clock.wallMs())) proxy.assumeReady();
+    if (wasProxyReady(lease, clock.wallMs(), uptime())) proxy.assumeReady();
     if (flags.uplinkCheck) this.#startUplinkCheck(lease?.nodeInfo.uplinkLost ?? []);
     setImmediate(() => heartbeat.start());
   }
@@ -168,7 +170,9 @@ export class Layer2Protocol implements Protocol {
  * Whether the previous speaker reported kube-proxy as ready. Its Lease is trusted only if it was renewed so recently
  * that the node cannot have rebooted since.
  */
-function wasProxyReady(lease: SpeakerLease | undefined, wallMs: number): boolean {
+export function wasProxyReady(lease: SpeakerLease | undefined, wallMs: number, uptimeSeconds: number): boolean {
   if (lease === undefined || !lease.nodeInfo.proxyReady) return false;
-  return Math.abs(wallMs - Date.parse(lease.renewTime)) < LEASE_EXPIRY_MS;
+  // No node reboots within the default duration, but it can within a longer one.
+  const maxAgeSeconds = Math.min(lease.leaseSeconds, Math.max(DEFAULT_LEASE_SECONDS, uptimeSeconds));
+  return Math.abs(wallMs - Date.parse(lease.renewTime)) < maxAgeSeconds * 1_000;
 }

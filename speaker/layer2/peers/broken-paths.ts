@@ -16,7 +16,7 @@
  * The cost is a slower failover if the peer really dies while the entry exists. Nodes take over in a fixed order,
  * 100 ms apart, so the failover is 100 ms slower if this node was first in that order. The cost is higher in a cluster
  * of two nodes. There a failover is normally fast because replies from the gateway show that this node's own link
- * works. With an entry, this node also waits for the peer to miss a Lease renewal, which takes up to 7 s.
+ * works. With an entry, this node also waits for the peer to miss a Lease renewal, which takes up to 7 s by default.
  *
  * A path that is broken for only one IP family is not covered, and still moves addresses back and forth. The peer then
  * gets replies over the other family, so it takes single addresses without declaring this node gone.
@@ -32,8 +32,9 @@
  *   that entry could outlast the fault by ten minutes, during which a failover from that peer would be 100 ms slower.
  */
 
+import { scaleToLease } from "../../../lib/model/lease-seconds.ts";
 import { backoffMs } from "../../../lib/rate/backoff.ts";
-import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
+import { hasMissedRenewal, leaseSecondsOf, type PeersState } from "../../lease/peer-leases.ts";
 import { type NodeInterface, sharesSegment } from "../candidates/interfaces.ts";
 import { TIMES } from "../times.ts";
 import { probeablePeerAddresses } from "./kernel-address.ts";
@@ -97,8 +98,9 @@ export function refreshBrokenPaths(state: PathState & { readonly peerLeases: Pee
   let changed = false;
   for (const [key, path] of brokenPaths) {
     const isKept = peerInstanceOnPath(state, key) === path.instance && canProbePath(state, key);
-    const hasLasted =
-      now >= path.sinceMs + TIMES.brokenPathReportMs && !hasMissedRenewal(peerLeases, parsePathKey(key).node, now);
+    const { node } = parsePathKey(key);
+    const reportMs = scaleToLease(TIMES.brokenPathReportMs, leaseSecondsOf(peerLeases, peerLeases.peers.get(node)));
+    const hasLasted = now >= path.sinceMs + reportMs && !hasMissedRenewal(peerLeases, node, now);
     const shouldReport = isKept && hasLasted && !path.isReported;
     if (isKept) kept.set(key, shouldReport ? { ...path, isReported: true } : path);
     changed ||= !isKept || shouldReport;

@@ -146,10 +146,10 @@ function hasFreshLease({ canEvaluateLeases, apiUp, peers }: EvaluationState, nod
  * voters.
  *
  * If this node and the peer are the only voters, neither has a majority. This node then waits for the peer to miss a
- * Lease renewal, which takes up to 7 s. Acting sooner would move addresses whenever the API server is briefly slow, and
- * more frequent renewals would add API load.
+ * Lease renewal, which takes up to 7 s by default. Acting sooner would move addresses whenever the API server is briefly
+ * slow, and more frequent renewals would add API load.
  *
- * A dead node stays a voter for the 10 s until its Lease expires. If a second node dies in that time, the survivors may
+ * A dead node stays a voter until its Lease expires. If a second node dies in that time, the survivors may
  * have no majority. They then act on the second failure only when the first node's Lease expires.
  */
 function isActionable(state: EvaluationState, verdict: EvaluatedVerdict, now: number): boolean {

@@ -108,6 +108,7 @@ function leaseObject(node: string, { mac, address4, linkLocal }: NodeInterface):
     node,
     instance: "before/1",
     transitions: 0,
+    leaseSeconds: 10,
     renewTime: BEFORE,
     nodeInfo: {
       interfaces: [one],

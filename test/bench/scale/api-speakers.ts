@@ -64,7 +64,7 @@ class BenchSpeaker {
     this.#node = node;
     this.#peers = initialPeers(node, systemClock.monotonicMs());
     this.#leaseOwner = new LeaseOwner(common);
-    this.#heartbeat = new Heartbeat({ ...common, onEvent: (event) => this.#onHeartbeatEvent(event) });
+    this.#heartbeat = new Heartbeat({ ...common, leaseSeconds: 10, onEvent: (event) => this.#onHeartbeatEvent(event) });
     this.#heartbeat.setNodeInfo(nodeInfoOf(index));
     this.#heartbeat.setBgpReport(bgpReportOf(instance));
     this.#membership = new Layer2Membership({

@@ -9,7 +9,7 @@ import { rebalance } from "../../../cli/write/rebalance.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import { buildStatus } from "../../../controller/view/status.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import { controller, node, speaker, vip } from "../../objects.ts";
+import { controller, node, speaker, vip, withSpec } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER } from "../fixtures.ts";
 
 const NODES = ["n1", "n2", "n3"];
@@ -95,4 +95,19 @@ test.each<readonly [Skews, number]>([
   const { session, waited } = simulate(skews);
   await observeCluster(session);
   expect(waited.ms).toBe(expectedMs);
+});
+
+test.each([
+  [15_000, 0, []],
+  [17_000, 24_000, ["No controller is running", "The speaker on n2 is not renewing its Lease"]],
+])("with leaseSeconds 40, Leases that stopped %i ms ago are observed for %i ms", async (agoMs, waitMs, problems) => {
+  const leases = [
+    speaker("n1"),
+    withSpec(speaker("n2", agoMs), { leaseDurationSeconds: 40 }),
+    withSpec(controller(agoMs), { leaseDurationSeconds: 32 }),
+  ];
+  const { session, waited } = simulate({});
+  const found = await doctorProblems({ ...session, api: fakeApiFor({ ...HEALTHY_CLUSTER, leases }) });
+  expect(found).toEqual(problems.map((problem) => expect.stringContaining(problem)));
+  expect(waited.ms).toBe(waitMs);
 });

@@ -253,7 +253,7 @@ export class ControllerProcess {
    */
   sweep(isSpeakerAlive = true): void {
     if (this.dead) return;
-    const renewal = { instance: "pod/1", renewTime: String(this.#now()) };
+    const renewal = { instance: "pod/1", renewTime: String(this.#now()), leaseSeconds: 10 };
     if (isSpeakerAlive) this.#renewals.observe("elsewhere", renewal, this.#now());
     this.#controller.sweep();
   }

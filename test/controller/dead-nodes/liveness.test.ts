@@ -5,7 +5,7 @@ import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 /** Has seen the Lease of n1 once, at `atMs`, or never. */
 function seenAt(atMs: number | undefined): LeaseTracker {
   const tracker = new LeaseTracker();
-  if (atMs !== undefined) tracker.observe("n1", { instance: "n1", renewTime: "1" }, atMs);
+  if (atMs !== undefined) tracker.observe("n1", { instance: "n1", renewTime: "1", leaseSeconds: 10 }, atMs);
   return tracker;
 }
 

@@ -150,7 +150,7 @@ export class MarkerCluster {
   }
 
   #renewKubelet(node: string): void {
-    const renewal = { instance: node, renewTime: String(this.#renewalCount++) };
+    const renewal = { instance: node, renewTime: String(this.#renewalCount++), leaseSeconds: 10 };
     this.#kubeletRenewals.observe(node, renewal, this.#time.monotonicMs());
     for (const marker of this.#markers) marker.onRenewal(node);
   }

@@ -24,11 +24,12 @@ const lease = (name: string, resourceVersion: string, holderIdentity: string): J
 });
 
 describe("leader election loop", () => {
-  function setUp(more: Pick<LeaderOptions, "annotations"> = {}) {
+  function setUp(more: Partial<LeaderOptions> = {}) {
     const events: LeaderEvent["type"][] = [];
     const leader = new Leader({
       api,
       namespace: "berth-system",
+      leaseSeconds: 10,
       name: "berth-controller",
       identity: "pod/1",
       onEvent: (one) => events.push(one.type),
@@ -51,7 +52,7 @@ describe("leader election loop", () => {
       await time.advance(2_500);
       const { body } = api.last;
       await api.last.answer(lease("berth-controller", "6", "pod/1"));
-      return (body as readonly { readonly path: string; readonly value: Json }[]).slice(2);
+      return (body as readonly { readonly path: string; readonly value: Json }[]).slice(3);
     };
     expect(await paths()).toEqual([]);
     annotations = { "berth.dev/next-addresses": "[]" };
@@ -112,10 +113,47 @@ describe("leader election loop", () => {
     expect([api.last.verb, api.closings, events.at(-1)]).toEqual(["patch", 0, "api-unavailable"]);
   });
 
+  describe("a standby", () => {
+    const held = lease("berth-controller", "5", "other/1");
+    const released = lease("berth-controller", "6", "");
+
+    test("opens no watch with the default leaseSeconds", async () => {
+      setUp();
+      await api.last.answer(held);
+      expect(api.watches).toEqual([]);
+    });
+
+    test("with a long leaseSeconds takes a released Lease at once, and then closes its watch", async () => {
+      const { leader } = setUp({ leaseSeconds: 40 });
+      await api.last.answer(held);
+      const [watch] = api.watches;
+      expect(watch).toMatchObject({ path: LEASES, query: { fieldSelector: "metadata.name=berth-controller" } });
+      watch?.handlers.onEvent("ADDED", held);
+      expect(api.calls).toHaveLength(1);
+      watch?.handlers.onEvent("MODIFIED", released);
+      await api.last.answer(released);
+      await api.last.answer(lease("berth-controller", "7", "pod/1"));
+      expect([leader.isLeading(), api.watches.map(({ closed }) => closed)]).toEqual([true, [true]]);
+    });
+
+    test("reopens an ended watch after its next read, and closes it on stop", async () => {
+      const { leader } = setUp({ leaseSeconds: 40 });
+      await api.last.answer(held);
+      api.watches[0]?.handlers.onEnd(new KubeError("api-unreachable", "gone"));
+      expect(api.watches).toHaveLength(1);
+      await time.advance(2_400);
+      await api.last.answer(held);
+      expect(api.watches[1]?.closed).toBe(false);
+      await leader.stop();
+      expect(api.watches[1]?.closed).toBe(true);
+    });
+  });
+
   test("ends immediately when stopped before it starts", async () => {
     const idle = new Leader({
       api,
       namespace: "berth-system",
+      leaseSeconds: 10,
       name: "berth-controller",
       identity: "pod/2",
       onEvent: () => {},

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
 import {
-  DEFAULT_TIMING,
   initialLeaderState,
   isLeading,
   type LeaderEffect,
@@ -8,6 +7,7 @@ import {
   type LeaderState,
   stepLeader,
 } from "../../../controller/leader/leader.ts";
+import { leaderTiming } from "../../../controller/leader/timing.ts";
 import type { LeaderLease } from "../../../lib/model/leader-lease.ts";
 import { HEALTHY_NETWORK, LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./simulation.ts";
 
@@ -17,6 +17,7 @@ const lease = (resourceVersion: string, holder: string): LeaderLease => ({
   resourceVersion,
   holder,
   transitions: 0,
+  leaseSeconds: 10,
   renewTime: `of ${resourceVersion}`,
 });
 const answered = (request: number, found?: LeaderLease): LeaderInput => ({ type: "answered", request, lease: found });
@@ -250,7 +251,7 @@ describe("leader election", () => {
   });
 
   test("the defaults leave a margin between the deadline and the take-over", () => {
-    expect(DEFAULT_TIMING).toEqual({ durationMs: 8_000, renewMs: 2_000, deadlineMs: 5_000 });
+    expect(leaderTiming(10)).toEqual({ durationMs: 8_000, renewMs: 2_000, deadlineMs: 5_000 });
   });
 });
 

@@ -3,7 +3,6 @@
  */
 
 import {
-  DEFAULT_TIMING,
   initialLeaderState,
   isLeading,
   type LeaderEffect,
@@ -12,6 +11,7 @@ import {
   stepLeader,
 } from "../../../controller/leader/leader.ts";
 import { buildLeaseWrite } from "../../../controller/leader/leader-loop.ts";
+import { leaderTiming } from "../../../controller/leader/timing.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
 import { parseLeaderLease } from "../../../lib/model/leader-lease.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
@@ -61,11 +61,11 @@ export class LeaderSimulation {
     this.random = seededRandom(seed);
   }
 
-  boot(identity: string, clock: { offsetMs?: number; rate?: number } = {}): Replica {
+  boot(identity: string, options: { offsetMs?: number; rate?: number; leaseSeconds?: number } = {}): Replica {
     const replica: Replica = {
-      state: initialLeaderState(identity, Math.floor(this.random() * 2 ** 32)),
-      offsetMs: clock.offsetMs ?? Math.floor(this.random() * 1e6),
-      rate: clock.rate ?? 1,
+      state: initialLeaderState(identity, Math.floor(this.random() * 2 ** 32), options.leaseSeconds),
+      offsetMs: options.offsetMs ?? Math.floor(this.random() * 1e6),
+      rate: options.rate ?? 1,
       network: HEALTHY_NETWORK,
       frozen: false,
       alive: true,
@@ -116,7 +116,7 @@ export class LeaderSimulation {
   restoreEtcd(): void {
     const networks = this.replicas.map(({ network }) => network);
     for (const replica of this.replicas) replica.network = PARTITIONED_NETWORK;
-    this.run(DEFAULT_TIMING.deadlineMs + 100);
+    this.run(leaderTiming(10).deadlineMs + 100);
     this.server.restore();
     for (const [index, replica] of this.replicas.entries()) replica.network = networks[index] ?? HEALTHY_NETWORK;
   }
@@ -203,7 +203,8 @@ export class LeaderSimulation {
   #perform(replica: Replica, effect: Extract<LeaderEffect, { type: "request" }>): LeaderInput {
     const { request, call } = effect;
     const clock = { wallMs: () => this.now, monotonicMs: () => this.now };
-    const options = { namespace: "berth-system", name: "berth-controller", identity: replica.state.identity, clock };
+    const { identity, leaseSeconds } = replica.state;
+    const options = { namespace: "berth-system", name: "berth-controller", identity, leaseSeconds, clock };
     try {
       if (call.type === "read")
         return { type: "answered", request, lease: parseLeaderLease(this.server.read(LEADER_LEASE_PATH)) };

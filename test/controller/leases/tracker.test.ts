@@ -4,7 +4,8 @@ import { LeaseTracker } from "../../../controller/leases/tracker.ts";
 /** Has seen a new version of the Lease of n1 at each of these times. */
 function seenAt(...timesMs: readonly number[]): LeaseTracker {
   const tracker = new LeaseTracker();
-  for (const atMs of timesMs) tracker.observe("n1", { instance: "pod/1", renewTime: `${atMs}` }, atMs);
+  for (const atMs of timesMs)
+    tracker.observe("n1", { instance: "pod/1", renewTime: `${atMs}`, leaseSeconds: 10 }, atMs);
   return tracker;
 }
 
@@ -27,13 +28,13 @@ test.each([
 
 test("a write that is no renewal neither confirms a Lease nor delays its expiry", () => {
   const tracker = seenAt(0);
-  tracker.observe("n1", { instance: "pod/1", renewTime: "0" }, 5_000);
+  tracker.observe("n1", { instance: "pod/1", renewTime: "0", leaseSeconds: 10 }, 5_000);
   expect([tracker.state("n1", 5_000), tracker.state("n1", 10_000)]).toEqual(["unconfirmed", "expired"]);
 });
 
 test("a Lease that was just released is fresh", () => {
   const tracker = seenAt(0);
-  tracker.observe("n1", { instance: "", renewTime: "0" }, 20_000);
+  tracker.observe("n1", { instance: "", renewTime: "0", leaseSeconds: 10 }, 20_000);
   expect(tracker.state("n1", 20_000)).toBe("fresh");
 });
 
@@ -44,6 +45,14 @@ test.each<[string, (tracker: LeaseTracker) => void]>([
   const tracker = seenAt(0, 3_000);
   forget(tracker);
   expect(tracker.state("n1", 4_000)).toBe("expired");
-  tracker.observe("n1", { instance: "pod/1", renewTime: "5000" }, 5_000);
+  tracker.observe("n1", { instance: "pod/1", renewTime: "5000", leaseSeconds: 10 }, 5_000);
   expect(tracker.state("n1", 5_000)).toBe("unconfirmed");
+});
+
+test("a speaker's Lease expires after its latest duration, but a kubelet's does not", () => {
+  const tracker = seenAt(0);
+  tracker.observe("n1", { instance: "pod/2", renewTime: "1000", leaseSeconds: 40 }, 1_000);
+  expect([tracker.expiryMs("n1"), tracker.expiryMs("n1", { timeout: "kubelet" })]).toEqual([41_000, 12_000]);
+  tracker.observe("n1", { instance: "pod/3", renewTime: "2000", leaseSeconds: 10 }, 2_000);
+  expect(tracker.expiryMs("n1")).toBe(12_000);
 });

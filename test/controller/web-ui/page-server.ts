@@ -30,7 +30,7 @@ export function vipAfterFailover(): Json {
 
 const last = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
-export async function servePage(lists: Lists): Promise<ServedPage> {
+export async function servePage(lists: Lists, leaseSeconds = 10): Promise<ServedPage> {
   const watching = new Map<string, WatchHandlers>();
   const watch = (path: string, _: unknown, handlers: WatchHandlers) => {
     watching.set(last(path), handlers);
@@ -51,7 +51,7 @@ export async function servePage(lists: Lists): Promise<ServedPage> {
   let silentMs = 0;
   const seen = () => {
     const renewTime = new Date(systemClock.wallMs() - silentMs).toISOString();
-    const lease = { resourceVersion: "1", holder: "c/1", transitions: 0, renewTime };
+    const lease = { resourceVersion: "1", holder: "c/1", transitions: 0, leaseSeconds, renewTime };
     return { lease, changedMs: clock.monotonicMs() - silentMs };
   };
   const page = startWebUi({

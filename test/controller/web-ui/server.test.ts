@@ -6,7 +6,7 @@ import { describeMoveReason } from "../../../controller/view/moves.ts";
 import type { PageState } from "../../../controller/web-ui/page-state.ts";
 import { MOVE_REASONS } from "../../../speaker/layer2/reasons.ts";
 import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
-import { controller, node, pool, speaker, vip } from "../../objects.ts";
+import { controller, node, pool, speaker, vip, withSpec } from "../../objects.ts";
 import { type ServedPage, servePage, vipAfterFailover } from "./page-server.ts";
 
 let shown: ServedPage | undefined;
@@ -94,6 +94,17 @@ test("shows no node as dead while the API server is unresponsive", async () => {
   expect((await stateOf(shown)).problems).toEqual([
     "The controller cannot reach the API server. This page may be out of date",
   ]);
+});
+
+test("allows for the duration of long Leases", async () => {
+  const leases = ["n1", "n2"].map((name) => withSpec(speaker(name), { leaseDurationSeconds: 40 }));
+  shown = await servePage({ ...HEALTHY_CLUSTER, leases }, 40);
+  shown.advance(30_000);
+  expect((await stateOf(shown)).problems).toEqual([]);
+  shown.simulateApiOutage(30_000);
+  expect((await stateOf(shown)).problems).not.toContainEqual(expect.stringContaining("cannot reach the API server"));
+  shown.simulateApiOutage(49_000);
+  expect((await stateOf(shown)).problems).toContainEqual(expect.stringContaining("cannot reach the API server"));
 });
 
 test("responds according to the request's path, method and host", async () => {

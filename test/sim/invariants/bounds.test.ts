@@ -62,6 +62,7 @@ describe("after faults are cleared an address must be announced", () => {
     wasAnnounced: false,
     earlierCandidates: 0,
     wasRestored: false,
+    leaseSeconds: 10,
   };
   test.each([
     ["within 2.3 s if the recorded process is running", { ...gone, isHolderRunning: true }, 2_300],

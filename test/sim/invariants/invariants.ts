@@ -22,6 +22,8 @@ export interface Limits {
   readonly watchMs: number;
   /** How long a client's neighbour cache may point to a node other than the sole announcer. */
   readonly cacheMs: number;
+  /** The setting with which the cluster starts. */
+  readonly leaseSeconds: number;
 }
 
 /** With frame loss, an announcement may arrive two rounds later. */
@@ -87,6 +89,7 @@ export class Invariants {
       history: this.#history,
       reportViolation,
       isRestoreSettling: () => this.#continuity.isRestoreSettling,
+      leaseSeconds: limits.leaseSeconds,
       callMs: 2 * limits.confirmMs,
     });
     this.overlaps = new OverlapChecker({

@@ -18,6 +18,7 @@ export interface LivenessOptions {
   readonly isRestoreSettling: () => boolean;
   /** The round trip of an API call. */
   readonly callMs: number;
+  readonly leaseSeconds: number;
 }
 
 interface Gap {
@@ -54,6 +55,7 @@ export class LivenessChecker {
     return recoveryBoundFor({
       wasRestored: this.#options.isRestoreSettling(),
       isHolderRunning: this.#isHolderRunning(holder),
+      leaseSeconds: this.#options.leaseSeconds,
       isMonitored,
       wasAnnounced,
       earlierCandidates: this.#countEarlierCandidates(vip),

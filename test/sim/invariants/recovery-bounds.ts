@@ -19,6 +19,8 @@ export interface RecoveryConditions {
   readonly earlierCandidates: number;
   /** etcd was restored from a backup so recently that the Leases are being evaluated again. */
   readonly wasRestored: boolean;
+  /** The speakers' setting. */
+  readonly leaseSeconds: number;
 }
 
 // These are documented guarantees, so they are deliberately not imported from the code under test.
@@ -40,11 +42,12 @@ const RESTART_GRACE_MS = 2_000;
 /** The failure detector finds an unresponsive speaker within this time. */
 const DETECTION_MS = 1_000;
 
-const CASES: readonly BoundCase<RecoveryConditions>[] = [
+/** Only the Lease and its renewal interval scale with `leaseSeconds`. The quotes apply to the default. */
+const casesFor = (leaseSeconds: number): readonly BoundCase<RecoveryConditions>[] => [
   {
     name: "etcd restored",
     applies: ({ wasRestored }) => wasRestored,
-    ms: RENEWAL_MS + LEASE_MS,
+    ms: ((RENEWAL_MS + LEASE_MS) * leaseSeconds) / 10,
     docsQuote: "etcd was restored from a backup | 13 s",
   },
   {
@@ -69,15 +72,15 @@ const CASES: readonly BoundCase<RecoveryConditions>[] = [
   {
     name: "Lease expiry",
     applies: () => true,
-    ms: CALL_MS + LEASE_MS + PROBE_MS,
+    ms: CALL_MS + (LEASE_MS * leaseSeconds) / 10 + PROBE_MS,
     docsQuote: "the holder's Lease must expire | 12.3 s, plus 1 s per candidate ranked above the new holder",
   },
 ];
 
-export const RECOVERY_BOUNDS: readonly Bound[] = CASES;
+export const RECOVERY_BOUNDS: readonly Bound[] = casesFor(10);
 
 export function recoveryBoundFor(conditions: RecoveryConditions): Bound {
-  const found = findCase(CASES, conditions);
+  const found = findCase(casesFor(conditions.leaseSeconds), conditions);
   return found.name === "Lease expiry"
     ? { ...found, ms: found.ms + conditions.earlierCandidates * RANK_DELAY_MS }
     : found;

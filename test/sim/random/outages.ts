@@ -18,16 +18,16 @@ export interface Outages {
   readonly moved: number;
 }
 
-/** Longer than a Lease, but too short for the Node to turn NotReady. */
+/** Longer than a default Lease, but too short for the Node to turn NotReady. */
 const FAULT_MS = 15_000;
 const AFTER_MS = 15_000;
 
-export function measureOutages(fault: Fault, firstSeed: number, seeds: number): Outages {
+export function measureOutages(fault: Fault, firstSeed: number, seeds: number, leaseSeconds = 10): Outages {
   const client: number[] = [];
   const newClient: number[] = [];
   let moved = 0;
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    const { cluster, holder } = settledCluster({ seed, addresses: 2, addresses6: 1 });
+    const { cluster, holder } = settledCluster({ seed, leaseSeconds, addresses: 2, addresses6: 1 });
     injectFault(cluster, fault, holder, FAULT_MS);
     cluster.run(FAULT_MS + AFTER_MS);
     client.push(cluster.longestOutageMs);

@@ -88,7 +88,9 @@ export function describeRun(run: RunReport): string {
 export function converge(cluster: Cluster): number {
   let events = 0;
   let good = 0;
-  for (let ran = 0; ran < CONVERGE_MS && good < 2; ran += STEP_MS) {
+  // CONVERGE_MS allows for one Lease of the default duration.
+  const limitMs = CONVERGE_MS + (cluster.leaseSeconds - 10) * 1_000;
+  for (let ran = 0; ran < limitMs && good < 2; ran += STEP_MS) {
     events += cluster.run(STEP_MS);
     good = cluster.invariants.convergenceErrors().length === 0 ? good + 1 : 0;
   }

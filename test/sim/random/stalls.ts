@@ -32,8 +32,8 @@ export function stallRepeatedly(cluster: Cluster, node: string): () => void {
  * A UDP client's later outages do not count. It sends ARP requests whether or not a node has failed, and those that
  * arrive during a stall get no reply (docs/limits.md).
  */
-export function stalledFailoverMs(seed: number): number {
-  const cluster = new Cluster({ seed, nodes: 3, addresses: 2, addresses6: 2, drift: 0.02 });
+export function stalledFailoverMs(seed: number, leaseSeconds = 10): number {
+  const cluster = new Cluster({ seed, leaseSeconds, nodes: 3, addresses: 2, addresses6: 2, drift: 0.02 });
   for (const node of ["n1", "n2"]) cluster.api.putNode(node, nodeObject({ outOfService: true }));
   cluster.run(8_000);
   for (const node of ["n1", "n2"]) cluster.api.putNode(node, nodeObject());

@@ -40,6 +40,8 @@ export interface ClusterOptions {
   readonly probesAllPeers?: boolean;
   /** The speakers probe, and keep track of dead nodes, as they do with avoidDeadNodes. Default false. */
   readonly avoidsDeadNodes?: boolean;
+  /** Default 10. */
+  readonly leaseSeconds?: number;
   /** A deliberate bug, to check that the simulation detects it. */
   readonly mutation?: Mutation;
   /** Whether to hash everything that is sent and written. Default false, since it costs a tenth of the run time. */
@@ -85,6 +87,8 @@ export class Cluster {
   readonly retired = new Set<string>();
   /** Nodes whose speakers stall repeatedly. */
   readonly stalling = new Set<string>();
+  /** The setting of the speakers that start from now on. */
+  leaseSeconds: number;
   readonly #options: ClusterOptions;
   readonly #paused = new Set<string>();
   #instances = 0;
@@ -94,6 +98,7 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options;
+    this.leaseSeconds = options.leaseSeconds ?? 10;
     this.transcript = options.recordsTranscript === true ? new Transcript() : undefined;
     this.random = seededRandom(options.seed ?? 1);
     this.names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
@@ -110,7 +115,12 @@ export class Cluster {
     );
     const slackMs = 3 * watchLagMsMax + 4 * latencyMsMax + 100;
     const confirmMs = latencyMsMax + watchLagMsMax;
-    const limits = { confirmMs, watchMs: watchLagMsMax, cacheMs: 1_100 + 200 + slackMs };
+    const limits = {
+      confirmMs,
+      watchMs: watchLagMsMax,
+      cacheMs: 1_100 + 200 + slackMs,
+      leaseSeconds: this.leaseSeconds,
+    };
     this.invariants = new Invariants(this.api, all, limits, () => this.timeline.now, this.processes);
     this.#nodeOfMac = new Map(all.flatMap((network) => this.names.map((name) => [macOf(name, network.segment), name])));
     const drift = options.drift ?? 0;
@@ -174,6 +184,7 @@ export class Cluster {
     const process = new SimProcess({
       node,
       instance: `${pod}/${++this.#instances}`,
+      leaseSeconds: this.leaseSeconds,
       timeline: this.timeline,
       random: this.random,
       api: this.api,

@@ -31,12 +31,12 @@ export class SimHeartbeat {
   #wakeSerial = 0;
 
   constructor(
-    options: { readonly node: string; readonly instance: string; readonly seed: number },
+    options: { readonly node: string; readonly instance: string; readonly seed: number; readonly leaseSeconds: number },
     api: SimApi,
     timeline: MachineTime,
     hooks: HeartbeatHooks,
   ) {
-    this.#state = initialHeartbeat(options.node, options.instance, options.seed);
+    this.#state = initialHeartbeat(options.node, options.instance, options.seed, options.leaseSeconds);
     this.#api = api;
     this.#timeline = timeline;
     this.#hooks = hooks;
@@ -62,11 +62,11 @@ export class SimHeartbeat {
   }
 
   #request(request: number, call: LeaseCall): void {
-    const { node, instance } = this.#state;
+    const state = this.#state;
     const { wallText } = this.#timeline;
     this.#api.call(
-      node,
-      () => perform(this.#api, node, instance, call, wallText),
+      state.node,
+      () => perform(this.#api, state, call, wallText),
       (response) => this.#hooks.runOrDefer(() => this.input(inputOf(request, response))),
     );
   }
@@ -78,13 +78,14 @@ function inputOf(request: number, response: LeaseResponse | undefined): Heartbea
   return { type: "refused", request, retryAfterMs: undefined };
 }
 
-function perform(api: SimApi, node: string, instance: string, call: LeaseCall, renewTime: string): LeaseResponse {
+function perform(api: SimApi, state: HeartbeatState, call: LeaseCall, renewTime: string): LeaseResponse {
+  const { node, instance, leaseSeconds } = state;
   const lease = api.leases.get(node);
   const put = (next: SpeakerLease): LeaseResponse => ({ kind: "ok", lease: api.putLease(next) });
   if (call.type === "read") return { kind: "ok", lease };
   if (call.type === "create") {
     if (lease !== undefined) return { kind: "refused" };
-    return put({ ...withNodeInfo(speakerLease(node, instance, 0), call.nodeInfo), renewTime });
+    return put({ ...withNodeInfo(speakerLease(node, instance, 0), call.nodeInfo), renewTime, leaseSeconds });
   }
   if (lease === undefined) return { kind: "refused" };
   const unchanged = lease.meta.resourceVersion === call.from.meta.resourceVersion;
@@ -98,6 +99,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
         nextInstance: "",
         previousInstance: "",
         renewTime,
+        leaseSeconds,
       });
     case "renew":
       if (call.removesNextInstance && lease.nextInstance !== call.from.nextInstance) return { kind: "refused" };
@@ -107,6 +109,7 @@ function perform(api: SimApi, node: string, instance: string, call: LeaseCall, r
         leaving: call.leaving,
         nextInstance: call.removesNextInstance ? "" : lease.nextInstance,
         renewTime,
+        leaseSeconds,
       });
     case "queue":
       if (!unchanged) return { kind: "refused" };

@@ -129,6 +129,7 @@ export function speakerLease(node: string, instance: string, revision: number): 
     instance,
     transitions: 0,
     renewTime: String(revision),
+    leaseSeconds: 10,
     nodeInfo: {
       interfaces: [],
       proxyReady: true,

@@ -24,6 +24,7 @@ import { SimWorker } from "./worker.ts";
 export interface ProcessOptions {
   readonly node: string;
   readonly instance: string;
+  readonly leaseSeconds: number;
   readonly timeline: Time;
   readonly random: Random;
   readonly api: SimApi;
@@ -67,7 +68,7 @@ export class SimProcess {
   #pausedMs: number | undefined;
 
   constructor(options: ProcessOptions) {
-    const { node, instance, random, api, networks, mutation } = options;
+    const { node, instance, leaseSeconds, random, api, networks, mutation } = options;
     const timeline = new MachineTime(options.timeline, options.clocks);
     this.#time = timeline;
     this.#options = { ...options, timeline };
@@ -79,7 +80,7 @@ export class SimProcess {
       ...{ node, timeline, random, networks, mutation, onViolation },
       post: (message) => this.runOrDefer(() => this.#onWorker(message)),
     });
-    this.#heartbeat = new SimHeartbeat({ node, instance, seed: randomSeed(random) }, api, timeline, {
+    this.#heartbeat = new SimHeartbeat({ node, instance, leaseSeconds, seed: randomSeed(random) }, api, timeline, {
       isRunning: () => !this.dead && !this.frozen,
       runOrDefer: (run) => this.runOrDefer(run),
       onEffect: (effect) => this.#onHeartbeatEvent(effect),

@@ -29,6 +29,7 @@ describe("the heartbeat's shell", () => {
     const heartbeat = new Heartbeat({
       api,
       namespace: "berth-system",
+      leaseSeconds: 10,
       node: "n1",
       instance: "pod/1",
       onEvent: (one) => events.push(one.type),

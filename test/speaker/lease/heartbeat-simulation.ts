@@ -61,8 +61,8 @@ export class HeartbeatSimulation {
     this.#latencyMs = latencyMs;
   }
 
-  boot(instance: string, seed = 1): Process {
-    const state = initialHeartbeat("n1", instance, seed);
+  boot(instance: string, seed = 1, leaseSeconds = 10): Process {
+    const state = initialHeartbeat("n1", instance, seed, leaseSeconds);
     const process: Process = {
       state,
       alive: true,
@@ -138,7 +138,8 @@ export class HeartbeatSimulation {
   }
 
   #perform(process: Process, request: number, call: LeaseCall): HeartbeatInput {
-    const context = { namespace: "berth-system", node: "n1", instance: process.state.instance, wallMs: this.now };
+    const { instance, leaseSeconds } = process.state;
+    const context = { namespace: "berth-system", node: "n1", instance, leaseSeconds, wallMs: this.now };
     const leaseRequest = buildLeaseRequest(call, context);
     try {
       const raw = this.server.call({ ...leaseRequest, patch: "json" });
@@ -158,9 +159,9 @@ export function annotate(world: HeartbeatSimulation, key: string, value: string)
 }
 
 /** A simulation in which the process "old/1" is active. */
-export function withActiveProcess(): { world: HeartbeatSimulation; old: Process } {
+export function withActiveProcess(leaseSeconds = 10): { world: HeartbeatSimulation; old: Process } {
   const world = new HeartbeatSimulation();
-  const old = world.boot("old/1");
+  const old = world.boot("old/1", 1, leaseSeconds);
   world.run(100);
   if (role(old) !== "acting") throw new Error("the first process does not act");
   return { world, old };

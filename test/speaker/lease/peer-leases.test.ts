@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { LEASE_EXPIRY_MS, parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import {
   findMacOwner,
   getLeaseStatus,
@@ -13,6 +13,8 @@ import {
   type PeersState,
   stepPeers,
 } from "../../../speaker/lease/peer-leases.ts";
+
+const LEASE_EXPIRY_MS = 10_000;
 
 /** n1 is the observer. Each version is a new renewal unless the test specifies the renewal. */
 function lease(

@@ -116,6 +116,16 @@ describe("reporting to the operator", () => {
     ).toEqual([KEY]);
   });
 
+  test("with a long Lease, waits until a dead peer would have missed a renewal", () => {
+    const reportedAfter = (ms: number): readonly string[] => {
+      const state = stateOf(MISSED, {}, NOW + ms);
+      const lease = { ...speakerLease("n2", "i-n2", 1), leaseSeconds: 40 };
+      const peerLeases = stepPeers(state.peerLeases, { type: "lease", lease }, NOW + ms).state;
+      return reportedBrokenPaths(refreshBrokenPaths({ ...state, peerLeases }, NOW + ms), []);
+    };
+    expect([reportedAfter(19_999), reportedAfter(20_000)]).toEqual([[], [KEY]]);
+  });
+
   test("reports nothing while this node is isolated, since its own port may be dead", () => {
     const verdict = {
       node: "n2",

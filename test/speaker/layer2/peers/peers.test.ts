@@ -1,9 +1,11 @@
 /** Which peers count, by their Leases, when a node decides whether it is on the majority side of a partition. */
 import { expect, test } from "@jest/globals";
-import { LEASE_EXPIRY_MS, type SpeakerLease } from "../../../../lib/model/speaker-lease.ts";
+import type { SpeakerLease } from "../../../../lib/model/speaker-lease.ts";
 import { evaluatePeers, type PeerSources } from "../../../../speaker/layer2/peers/peers.ts";
 import { initialPeers, type PeersInput, type PeersState, stepPeers } from "../../../../speaker/lease/peer-leases.ts";
 import { speakerLease } from "../../../sim/world/objects.ts";
+
+const LEASE_EXPIRY_MS = 10_000;
 
 class Observer {
   now = 0;
