@@ -33,6 +33,11 @@ imagePullSecrets: []
 # Set to berth.dev/l2 to handle only Services of that class. If "", Services without a class are also handled.
 loadBalancerClass: ""
 
+# The duration of Berth's Leases, from 10 to 60. Set 40 if the cluster's datastore is on an SD card or eMMC: Berth then
+# writes a quarter as often, but some failures take four times as long to detect. Older releases assume 10, so upgrade
+# before you raise it, and return to 10 before a rollback.
+leaseSeconds: 10
+
 controller:
   # Set to 1 to save memory. With 0, assigned addresses are still announced, but no Service gets a new one.
   replicas: 2

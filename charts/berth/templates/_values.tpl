@@ -29,3 +29,13 @@ values.yaml, so `make manifest` copies it to files/defaults.yaml.
 {{- fail (printf "controller.markPodsNotReady: invalid value %q. Use false, true for the pods of Berth's Services, or all for those of every Service" $text) }}
 {{- end }}
 {{- end }}
+
+{{- /* Returns leaseSeconds, or nothing if it has the default. */ -}}
+{{- define "berth.leaseSeconds" }}
+{{- $text := toString .Values.leaseSeconds }}
+{{- if not (regexMatch "^([1-5][0-9]|60)$" $text) }}
+{{- fail (printf "leaseSeconds: invalid value %q. Use a whole number from 10 to 60, without a unit" $text) }}
+{{- else if ne $text "10" }}
+{{- $text }}
+{{- end }}
+{{- end }}

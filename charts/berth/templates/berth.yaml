@@ -4,6 +4,7 @@
 {{- $values := .Values }}
 {{- $keep := dict "helm.sh/resource-policy" "keep" }}
 {{- $lists := dict "IPPool" (dict "path" "pools" "entries" $values.pools) "BGPPeer" (dict "path" "bgp.peers" "entries" $values.bgp.peers) }}
+{{- $leaseSeconds := include "berth.leaseSeconds" . }}
 {{- $errors := "" }}
 {{- range regexSplit "(?m)^---$" (include "berth.file" (list . "berth.yaml")) -1 }}
 {{- $object := fromYaml . }}
@@ -13,6 +14,7 @@
 {{- $_ := set $object.spec "replicas" $values.controller.replicas }}
 {{- $env := dict
   "BERTH_LOG_LEVEL" (ternary "" $values.controller.logLevel (eq $values.controller.logLevel "info"))
+  "BERTH_LEASE_SECONDS" $leaseSeconds
   "BERTH_CLASS_LESS" (ternary "false" "" (ne $values.loadBalancerClass ""))
   "BERTH_PROBE_FREE_ADDRESSES" (ternary "false" "" (not $values.controller.probeFreeAddresses))
   "BERTH_UI" $values.controller.ui }}
@@ -34,6 +36,7 @@
 {{- end }}
 {{- $env := dict
   "BERTH_LOG_LEVEL" (ternary "" $values.speaker.logLevel (eq $values.speaker.logLevel "info"))
+  "BERTH_LEASE_SECONDS" $leaseSeconds
   "BERTH_HEALTH_PORT" (ternary "" $values.speaker.metricsPort (eq (int $values.speaker.metricsPort) 7473))
   "BERTH_PROBE_PORT" (ternary "" $values.speaker.probePort (eq (int $values.speaker.probePort) 17473))
   "BERTH_UPLINK_CHECK" $values.speaker.uplinkCheck

@@ -69,6 +69,7 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
     "speaker pod.tolerations.0.key: rack",
     "speaker pod.tolerations.0.operator: gone",
   ],
+  "leaseSeconds=40": ["controller env.BERTH_LEASE_SECONDS: 40", "speaker env.BERTH_LEASE_SECONDS: 40"],
   "controller.ui=true": ["controller env.BERTH_UI: true"],
   "controller.probeFreeAddresses=false": ["controller env.BERTH_PROBE_FREE_ADDRESSES: false"],
   "controller.markPodsNotReady=true": [
@@ -424,6 +425,10 @@ describe("the chart", () => {
     ...["0", "0%", "101%", "-1", "1.5", "all"].map((value) => ({
       set: `speaker.maxSurge=${value}`,
       says: [`speaker.maxSurge: invalid value "${value}"`, "a percentage from 1% to 100%"],
+    })),
+    ...["9", "61", "400", "12.5", "40s", ""].map((value) => ({
+      set: `leaseSeconds=${value}`,
+      says: [`leaseSeconds: invalid value "${value}"`, "from 10 to 60"],
     })),
     ...["everything", "1", ""].map((value) => ({
       set: `controller.markPodsNotReady=${value}`,
