@@ -4,8 +4,8 @@
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
  * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts). The rows are defined in
  *   test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts.
- * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`: a test that runs in a separate lab with that
- *   kube-proxy mode, pod network, Kubernetes version or control plane.
+ * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`, `kine/…`: a test that runs in a separate lab with
+ *   that kube-proxy mode, pod network, Kubernetes version, control plane or datastore.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
  *   every `make test`.
  */
@@ -151,8 +151,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
 /**
  * Run only by `make test-all`. mass-500 uses 500 addresses, which are too many for two slow cores. The other tests
  * first have to compile third-party software. On two cores that takes ten minutes for each of the oldest and newest
- * supported Kubernetes versions, seven for Traefik (ingress), three for MetalLB (migration), two for flannel and
- * twenty for Cilium.
+ * supported Kubernetes versions, seven for Traefik (ingress), three for MetalLB (migration), three for kine, two for
+ * flannel and twenty for Cilium.
  */
 export const RELEASE_TESTS = [
   "matrix/mass-500",
@@ -165,6 +165,10 @@ export const RELEASE_TESTS = [
   "cilium/cilium",
   "cilium/matrix/cable",
   "cilium/matrix/dead-node/marked/holder",
+  "kine/allocation",
+  "kine/compaction",
+  "kine/matrix/cable",
+  "kine/matrix/api-down",
   "1.31/crds",
   "1.31/smoke",
   "1.37/crds",

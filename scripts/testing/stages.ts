@@ -96,6 +96,7 @@ const LAB_VARIANTS: Readonly<Record<string, string>> = {
   "one-server": "BERTH_LAB_SERVERS=1 BERTH_LAB_PROXY=iptables",
   flannel: "BERTH_LAB_NETWORK=flannel",
   cilium: "BERTH_LAB_NETWORK=cilium",
+  kine: "BERTH_LAB_DATASTORE=kine",
   "1.31": "BERTH_LAB_KUBERNETES=1.31",
   "1.37": "BERTH_LAB_KUBERNETES=1.37",
 };

@@ -3,7 +3,14 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { inNamespace, searchPath } from "./host/run.ts";
 import { attach, type Lab, startLab, stopLab } from "./lab.ts";
-import { defaultOptions, type KubernetesVersion, kubernetesVersions, type ProxyMode } from "./plan.ts";
+import {
+  type Datastore,
+  datastores,
+  defaultOptions,
+  type KubernetesVersion,
+  kubernetesVersions,
+  type ProxyMode,
+} from "./plan.ts";
 import { deadPrograms } from "./start.ts";
 import { ownershipOf, readState } from "./state.ts";
 
@@ -22,7 +29,7 @@ function describe(lab: Lab): string {
       `  ${name.padEnd(4)} ${roleOf(name, kind).padEnd(14)} ${ipv4.padEnd(12)} ${ipv6.padEnd(10)} ${mac}`,
   );
   return `${hosts.join("\n")}
-${lab.kubernetesDescription}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
+${lab.kubernetesDescription} on ${lab.options.datastore}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
 Commands to try:
   ${lab.kubectlPath} get nodes -o wide        (or KUBECONFIG=${lab.kubeconfigPath})
   npx node test/lab/cli.ts exec c1 -- curl http://10.99.0.200/
@@ -48,14 +55,24 @@ interface UpFlags {
   readonly nodes: number;
   readonly clients: number;
   readonly servers: number;
+  readonly datastore: Datastore;
   readonly proxy: ProxyMode;
   readonly kubernetes?: KubernetesVersion;
   readonly taint: boolean;
 }
 
 async function up(flags: UpFlags): Promise<void> {
-  const { nodes, clients, servers, proxy: proxyMode, kubernetes, taint: controlPlaneNode } = flags;
-  const lab = await startLab({ nodes, clients, servers, proxyMode, kubernetes, controlPlaneNode, keep: true });
+  const { nodes, clients, servers, datastore, proxy: proxyMode, kubernetes, taint: controlPlaneNode } = flags;
+  const lab = await startLab({
+    nodes,
+    clients,
+    servers,
+    datastore,
+    proxyMode,
+    kubernetes,
+    controlPlaneNode,
+    keep: true,
+  });
   console.log(`The lab is running.\n${describe(lab)}`);
 }
 
@@ -81,6 +98,12 @@ program
   .option("--nodes <number>", "number of nodes: n1, n2, …", integer, defaultOptions.nodes)
   .option("--clients <number>", "number of clients outside the cluster: c1, c2, …", integer, defaultOptions.clients)
   .option("--servers <number>", "run the control plane on 1 or 3 nodes, as k3s does, instead of on cp", integer, 0)
+  .addOption(
+    new Option("--datastore <name>", "the API server's datastore; kine uses SQLite, as in k3s")
+      .choices(datastores)
+      .default(defaultOptions.datastore)
+      .env("BERTH_LAB_DATASTORE"),
+  )
   .addOption(new Option("--proxy <mode>", "kube-proxy mode").choices(["nftables", "iptables"]).default("nftables"))
   .addOption(
     new Option("--kubernetes <version>", "use exactly this version, compiled if it is not available prebuilt").choices(

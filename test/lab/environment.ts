@@ -3,7 +3,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { prepareCilium, startCilium } from "./addons/cilium.ts";
 import { flannelProgram, startFlannel } from "./addons/flannel.ts";
 import type { Lab, StartLabOptions } from "./lab.ts";
-import { kubernetesVersions } from "./plan.ts";
+import { datastores, kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
 
 /** Returns an environment variable that must be one of `values`, or undefined if it is unset. */
@@ -34,6 +34,7 @@ export async function withConfiguredLab(options: StartLabOptions = {}): Promise<
   const shared = await withLab({
     proxyMode: envChoice("BERTH_LAB_PROXY", ["nftables", "iptables"] as const) ?? "nftables",
     servers: Number(envChoice("BERTH_LAB_SERVERS", ["0", "1", "3"]) ?? 0),
+    datastore: envChoice("BERTH_LAB_DATASTORE", datastores) ?? "etcd",
     kubernetes: envChoice("BERTH_LAB_KUBERNETES", kubernetesVersions),
     ...options,
   });

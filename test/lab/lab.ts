@@ -281,9 +281,9 @@ export class Lab {
   stopProgram(name: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
     return stopProgram(name, signal);
   }
-  /** Restarts a stopped program with the same command. */
-  startProgram(name: string): void {
-    restartProgram(name, this.#state.cgroups.recordRoot);
+  /** Restarts a stopped program with the same command. `extraFlags` apply until its next restart. */
+  startProgram(name: string, extraFlags: readonly string[] = []): void {
+    restartProgram(name, this.#state.cgroups.recordRoot, extraFlags);
   }
   /**
    * Kills a node's kubelet, kube-proxy or Cilium agent, and containerd at the same time. Its containers keep running.
@@ -312,7 +312,7 @@ export class Lab {
   /** Starts those of its programs that are not running. */
   async startControlPlane(apiServerFlags: readonly string[] = []): Promise<void> {
     this.#hasRestartedApiServer = true;
-    restartProgram("kube-apiserver", this.#state.cgroups.recordRoot, apiServerFlags);
+    this.startProgram("kube-apiserver", apiServerFlags);
     const ready = async (): Promise<true | undefined> => ((await apiGet("/readyz")) === "ok" ? true : undefined);
     await waitFor("the API server to be ready again", ready, { timeoutMs: 60_000 });
     for (const name of LEADER_ELECTED_PROGRAMS) this.startProgram(name);

@@ -61,6 +61,11 @@ describe("the plan of a lab", () => {
     },
   );
 
+  test("kine works with one server, but not with three", () => {
+    expect(planLab({ ...defaultOptions, datastore: "kine", servers: 1 }).servers).toHaveLength(1);
+    expect(() => planLab({ ...defaultOptions, datastore: "kine", servers: 3 })).toThrow("Use etcd, or one server");
+  });
+
   test("a node has routes to the other nodes' pods, a client has none, and the gateway has no default route", () => {
     const [n1, c1] = [plan.nodes[0], plan.clients[0]];
     if (n1 === undefined || c1 === undefined) throw new Error("the plan is empty");

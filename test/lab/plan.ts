@@ -6,6 +6,10 @@ export type ProxyMode = "nftables" | "iptables";
 export const kubernetesVersions = ["1.36", "1.31", "1.37"] as const;
 export type KubernetesVersion = (typeof kubernetesVersions)[number];
 
+/** kine, on SQLite, is what k3s uses unless it has several servers. */
+export const datastores = ["etcd", "kine"] as const;
+export type Datastore = (typeof datastores)[number];
+
 export interface LabOptions {
   /** 1 to 9 nodes, named n1, n2, … */
   readonly nodes: number;
@@ -16,6 +20,8 @@ export interface LabOptions {
    * otherwise only the gateway and kubectl's way to the servers.
    */
   readonly servers: number;
+  /** Also the name of its program in the lab. */
+  readonly datastore: Datastore;
   readonly proxyMode: ProxyMode;
   /**
    * Requires exactly this version. If undefined, an older version than the default is used when only that is available
@@ -62,6 +68,7 @@ export const defaultOptions: LabOptions = {
   nodes: 3,
   clients: 2,
   servers: 0,
+  datastore: "etcd",
   proxyMode: "nftables",
   kubernetes: undefined,
   controlPlaneNode: true,
@@ -101,7 +108,7 @@ function count(what: string, wanted: number): number {
   return wanted;
 }
 
-/** Computes the names and addresses of everything in a lab. Throws BerthError "bad-flag" for a wrong count. */
+/** Computes the names and addresses of everything in a lab. Throws BerthError "bad-flag" for invalid options. */
 export function planLab(options: LabOptions): LabPlan {
   const numbers = (upTo: number): number[] => Array.from({ length: upTo }, (_, index) => index + 1);
   const node = (number: number): LabNode => ({
@@ -117,6 +124,8 @@ export function planLab(options: LabOptions): LabPlan {
       "bad-flag",
       `the lab supports 0, 1 or 3 servers and at most one per node, not ${options.servers}`,
     );
+  if (options.datastore === "kine" && options.servers > 1)
+    throw new BerthError("bad-flag", "three servers cannot share kine's SQLite database. Use etcd, or one server");
   return {
     options,
     controlPlane: planHost("control-plane", "cp", 1),

@@ -29,11 +29,20 @@ import {
 import { inNamespace, run, runOrThrow, shellQuote, waitFor, waitUntil, writeScript } from "./host/run.ts";
 import { startWatchdog } from "./host/watchdog.ts";
 import { createNetwork } from "./network/network.ts";
-import { controllersBackupPath, dataDir, kubeconfigPath, kubectlPath, logDir, nodePaths, runDir } from "./paths.ts";
+import {
+  controllersBackupPath,
+  dataDir,
+  kubeconfigPath,
+  kubectlPath,
+  labPaths,
+  logDir,
+  nodePaths,
+  runDir,
+} from "./paths.ts";
 import { type LabNode, type LabOptions, planLab } from "./plan.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
 import { cniPlugins, ensurePackages } from "./toolchain/packages.ts";
-import { type LogProgress, prepareToolchain, type Toolchain } from "./toolchain/toolchain.ts";
+import { kineProgram, type LogProgress, prepareToolchain, type Toolchain } from "./toolchain/toolchain.ts";
 
 function chooseLayout(): CgroupLayout {
   const layout = chooseCgroups(readFileSync("/proc/self/mountinfo", "utf8"));
@@ -199,7 +208,7 @@ async function bringUp(state: LabState, cniPluginsDir: string, log: LogProgress)
   const start = (spec: ProgramSpec): unknown => startProgram(spec, cgroups.recordRoot);
   await settleAll([createNetwork(plan), createCredentials(plan)]);
   log("network and keys created");
-  const programs = controlPlanePrograms(plan, toolchain.cluster);
+  const programs = controlPlanePrograms(plan, toolchain.cluster, labPaths, toolchain.kine);
   programs.first.forEach(start);
   const containerds = settleAll(plan.nodes.map((node) => startContainerd(state, node, cniPluginsDir)));
   const api = waitWhileProgramsRun("the API server", async () =>
@@ -243,7 +252,10 @@ export function startState(options: StartOptions): Promise<LabState> {
     reportBridgeNetfilter(log);
     await ensurePackages(log);
     const cniPluginsDir = await cniPlugins(log);
-    const toolchain = await prepareToolchain(log, plan.options.kubernetes);
+    const toolchain = {
+      ...(await prepareToolchain(log, plan.options.kubernetes)),
+      ...(plan.options.datastore === "kine" && { kine: await kineProgram(log) }),
+    };
     await cleanUp();
     const owner = identify(process.pid);
     if (owner === undefined) throw new BerthError("os", "/proc is not mounted");

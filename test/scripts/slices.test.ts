@@ -42,7 +42,7 @@ describe("the lab scenarios", () => {
   test("each is in exactly one tier, and the tiers list nothing else", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
-      ...files.filter((name) => !["matrix", "cilium", "only-server"].includes(name)),
+      ...files.filter((name) => !["matrix", "cilium", "compaction", "only-server"].includes(name)),
       ...[
         ...[...rows, ...deadNodeRows.filter(({ nodes, servers }) => nodes === 3 && servers === 0)].map(
           ({ name }) => name,
@@ -55,6 +55,7 @@ describe("the lab scenarios", () => {
       "flannel/matrix/cable",
       "flannel/matrix/dead-node/steered/holder",
       ...["cilium", "matrix/cable", "matrix/dead-node/marked/holder"].map((name) => `cilium/${name}`),
+      ...["allocation", "compaction", "matrix/cable", "matrix/api-down"].map((name) => `kine/${name}`),
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/smoke`]),
     ];
     const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS];

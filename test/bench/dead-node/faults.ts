@@ -12,11 +12,12 @@ export interface NodeFault {
 /** A node that boots replies to ARP for a while before its kubelet runs. */
 const BOOT_MS = 5_000;
 /** The last two start once the API server responds, as in k3s. */
-const SERVER_PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+const KUBERNETES_PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
 /** The node may be an agent or the only server. */
 export function reboot({ lab }: Berth, node: string): NodeFault {
-  const programs = lab.servers[0]?.name === node ? SERVER_PROGRAMS.map((name) => `${name}-${node}`) : [];
+  const serverPrograms = [lab.options.datastore, ...KUBERNETES_PROGRAMS];
+  const programs = lab.servers[0]?.name === node ? serverPrograms.map((name) => `${name}-${node}`) : [];
   const afterPull = async () => {
     await Promise.all([lab.wipeNode(node), ...programs.map((name) => lab.stopProgram(name, "SIGKILL"))]);
   };

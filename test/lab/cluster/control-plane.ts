@@ -25,6 +25,16 @@ function etcd(plan: LabPlan, host: LabHost, { dataDir }: ClusterPaths): string[]
   ];
 }
 
+/** With the SQLite settings and the compaction interval of k3s. */
+function kineProgram(binary: string, host: LabHost, { dataDir }: ClusterPaths): ProgramSpec {
+  const settings = "_journal_mode=WAL&_busy_timeout=30000&_synchronous=NORMAL&_txlock=immediate&_stmt_cache_size=20";
+  const argv = [
+    ...[binary, "--listen-address=127.0.0.1:2379", "--metrics-bind-address=0", "--compact-interval=5m"],
+    `--endpoint=sqlite://${join(dataDir, "kine.db")}?${settings}&cache=shared`,
+  ];
+  return { name: programName("kine", host), namespace: host.namespace, argv };
+}
+
 function programName(program: string, host: LabHost): string {
   return host.kind === "node" ? `${program}-${host.name}` : program;
 }
@@ -65,11 +75,15 @@ function scheduler(paths: ClusterPaths): string[] {
   return ["kube-scheduler", `--kubeconfig=${kubeconfig}`, "--secure-port=0"];
 }
 
-/** The control plane's programs. `first` starts at once, and `second` once the API server responds. */
+/**
+ * The control plane's programs. `first` starts at once, and `second` once the API server responds.
+ * @param kine The path of kine, if it replaces etcd.
+ */
 export function controlPlanePrograms(
   plan: LabPlan,
   binary: string,
   paths: ClusterPaths = labPaths,
+  kine?: string,
 ): { first: ProgramSpec[]; second: ProgramSpec[] } {
   const hosts = plan.servers.length > 0 ? plan.servers : [plan.controlPlane];
   const electsLeaders = hosts.length > 1;
@@ -78,7 +92,9 @@ export function controlPlanePrograms(
     namespace: host.namespace,
     argv: [...wrapper, binary, ...argv],
   });
-  const first = hosts.flatMap((host) => [spec(host, etcd(plan, host, paths)), spec(host, apiServer(host, paths))]);
+  const datastore = (host: LabHost): ProgramSpec =>
+    kine === undefined ? spec(host, etcd(plan, host, paths)) : kineProgram(kine, host, paths);
+  const first = hosts.flatMap((host) => [datastore(host), spec(host, apiServer(host, paths))]);
   const second = hosts.flatMap((host) =>
     [controllerManager(paths), scheduler(paths)].map((argv) =>
       spec(host, [...argv, `--leader-elect=${electsLeaders}`], electsLeaders ? RESTART_ON_EXIT : []),

@@ -32,6 +32,8 @@ interface Module {
   readonly program: string;
   /** Further flags for `go build`. */
   readonly flags?: readonly string[];
+  /** Whether the program contains C code, which needs a C compiler. */
+  readonly cgo?: boolean;
 }
 
 const releases: Readonly<Record<KubernetesVersion, string>> = {
@@ -59,7 +61,9 @@ const toolsModule: Module = {
   program: ".",
 };
 
-const buildEnvironment = { ...process.env, CGO_ENABLED: "0", GOGC: "400", GOWORK: "off" };
+function buildEnvironment({ cgo }: Module): NodeJS.ProcessEnv {
+  return { ...process.env, CGO_ENABLED: cgo ? "1" : "0", GOGC: "400", GOWORK: "off" };
+}
 
 /** The cache key of a build, which covers every input that affects its output. */
 export function buildKey(files: ReadonlyMap<string, Uint8Array>, goVersion: string, flags: string): string {
@@ -91,7 +95,7 @@ async function goVersion(): Promise<string> {
 }
 
 function cachePath(module: Module, version: string): string {
-  const flags = [module.ldflags, ...(module.flags ?? [])].join(" ");
+  const flags = [module.ldflags, ...(module.flags ?? []), ...(module.cgo ? ["cgo"] : [])].join(" ");
   return join(cacheDir(), buildKey(sourcesOf(module), version, flags), module.output);
 }
 
@@ -134,7 +138,7 @@ async function compile(module: Module, output: string, log: LogProgress): Promis
   }, 5000);
   const dependencies = `-modfile=${module.dependencies}`;
   const listing = run(["go", "list", "-C", module.directory, dependencies, "-deps", module.program], {
-    env: buildEnvironment,
+    env: buildEnvironment(module),
     timeoutMs: 600_000,
   });
   void listing.then((list) => {
@@ -142,7 +146,7 @@ async function compile(module: Module, output: string, log: LogProgress): Promis
   });
   const flags = [dependencies, "-v", "-trimpath", ...(module.flags ?? []), "-ldflags", module.ldflags];
   const args = ["build", "-C", module.directory, ...flags, "-o", output, module.program];
-  const child = spawn("go", args, { env: buildEnvironment, stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawn("go", args, { env: buildEnvironment(module), stdio: ["ignore", "ignore", "pipe"] });
   child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
@@ -190,6 +194,12 @@ export function helmProgram(log: LogProgress): Promise<string> {
   return thirdPartyProgram("helm", "kubernetes-helm=4.2", log);
 }
 
+/** Builds kine, k3s's datastore, unless it is cached, and returns its path. Its SQLite driver is written in C. */
+export async function kineProgram(log: LogProgress): Promise<string> {
+  const { path } = await goDependency(join(sourceDir, "go", "kine"), "github.com/k3s-io/kine");
+  return build({ ...toolsModule, directory: path, output: "kine", cgo: true }, await goVersion(), log);
+}
+
 /** Writes an image archive next to a built program unless it exists, and returns its path. */
 export async function archiveOf(
   program: string,
@@ -226,6 +236,8 @@ export interface Toolchain {
   readonly tools: string;
   /** docker-archive with the sandbox and the backend image. */
   readonly images: string;
+  /** Only in a lab whose datastore is kine. */
+  readonly kine?: string;
 }
 
 /**
