@@ -31,6 +31,8 @@ export const FAULTS = [
   "clock-jump",
   "stalls",
   "no-proxy-rules",
+  "api-errors",
+  "etcd-full",
 ] as const;
 
 /** Longer than the interval between invariant checks, even with hundreds of addresses. */
@@ -210,6 +212,16 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
   "api-down": (cluster) => {
     cluster.setApiUp(false);
     return () => cluster.setApiUp(true);
+  },
+  "api-errors": (cluster) => {
+    cluster.setApiErrorShare(1);
+    return () => cluster.setApiErrorShare(0);
+  },
+  "etcd-full": (cluster) => {
+    cluster.api.isEtcdFull = true;
+    return () => {
+      cluster.api.isEtcdFull = false;
+    };
   },
   unplug: (cluster, node) => {
     cluster.unplug(node);

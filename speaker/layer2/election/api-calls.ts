@@ -34,6 +34,14 @@ export function backOffApiCalls(context: ElectionContext): void {
 }
 
 /**
+ * Whether a write of the record is likely to succeed. It can fail although the Lease is renewed, for example because an
+ * admission webhook is down.
+ */
+export function canWriteRecord({ view, state }: ElectionContext): boolean {
+  return view.hasApi && state.failures === 0;
+}
+
+/**
  * The epoch for the next write. It exceeds every epoch seen for this VirtualIP, not only the current one, in case etcd
  * was restored from a backup.
  */

@@ -7,7 +7,7 @@ import { cutOffFromMs, isKubeletRenewing, mayBeReconnecting } from "../peers/cut
 import type { Peer } from "../peers/peers.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
+import { canWriteRecord, claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
 import { ownCandidate, responsiveFilter } from "./candidate-order.ts";
 import {
   announceAsHolder,
@@ -187,9 +187,10 @@ function takeOverAfterProbe(context: ElectionContext, reason: MoveReason): void 
   const iface = ownCandidate(context);
   // An isolated node would not have received a reply, so its probe proves nothing.
   if (iface === undefined || (iface.isolated && REASONS_NEEDING_CONNECTIVITY.has(reason))) return;
-  // Without the API server, take over only while the failure detector still reports the holder as failed.
-  if (context.view.hasApi) claimAddress(context, iface, reason);
-  else if (detectedHolderFailure(context, iface) !== undefined) takeOverNow(context, iface, reason);
+  // Announce before the record is written only while the failure detector still reports the holder as failed.
+  if (canWriteRecord(context) || detectedHolderFailure(context, iface) === undefined)
+    claimAddress(context, iface, reason);
+  else takeOverNow(context, iface, reason);
 }
 
 function retryAfter(context: ElectionContext, delayMs: number): void {

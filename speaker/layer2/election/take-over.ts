@@ -4,7 +4,7 @@
  */
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { claimAddress, nextEpoch, requestRead } from "./api-calls.ts";
+import { canWriteRecord, claimAddress, nextEpoch, requestRead } from "./api-calls.ts";
 import type { ElectionContext, LocalInterface } from "./context.ts";
 import { startAnnouncing, stopAnnouncing } from "./context.ts";
 
@@ -29,7 +29,7 @@ export function announceBeforeRecord(
  * this address is unresponsive, there is time to write the record first.
  */
 export function takeOverNow(context: ElectionContext, iface: LocalInterface, reason: MoveReason): void {
-  if (reason === "holder-address-silent" && context.view.hasApi) {
+  if (reason === "holder-address-silent" && canWriteRecord(context)) {
     claimAddress(context, iface, reason);
     return;
   }

@@ -105,13 +105,13 @@ export class FaultHistory {
   #observeApi(now: number): void {
     const { api } = this.#simulation;
     if (api.laggingMs > 0) this.laggingMs = now;
-    if (!api.up || api.cutOff.size + api.away.size > 0 || api.slowMs + api.laggingMs > 0) this.#recordFault(now);
+    if (!api.isHealthy || api.cutOff.size + api.away.size > 0 || api.slowMs + api.laggingMs > 0) this.#recordFault(now);
     this.#recordFault(api.restoredMs);
   }
 
   #observeNode(node: string, processes: readonly SimProcess[], now: number): void {
     const { api } = this.#simulation;
-    if (!api.reaches(node) || api.slowMs > 0) this.#apiTroubleMs.set(node, now);
+    if (!api.serves(node) || api.slowMs > 0) this.#apiTroubleMs.set(node, now);
     const hasSpeaker = processes.some(({ frozen, state }) => !frozen && state.ownLease.phase === "acting");
     if (hasSpeaker) this.#hadSpeaker.add(node);
     else if (this.#hadSpeaker.has(node)) this.brokenMs = now;
@@ -144,7 +144,7 @@ function faultSignature({ api, networks, processes }: SimulationView): readonly 
   const { up, cutOff, away, slowMs, laggingMs, restoredMs, store } = api;
   // Nodes and endpoints are changed by operators, and by the node controller when a kubelet stops reporting.
   const signature = [Number(up), cutOff.size, away.size, slowMs, laggingMs, restoredMs, store.externalChanges];
-  signature.push(running, frozen);
+  signature.push(running, frozen, api.errorShare, Number(api.isEtcdFull));
   for (const network of networks) {
     const { unplugged, sides, off, mute, deaf, blocked, unanswered, replyDelaysMs } = network;
     signature.push(unplugged.size, sides.size, off.size, mute.size, deaf.size, blocked.size, unanswered.size);

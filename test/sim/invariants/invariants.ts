@@ -75,7 +75,7 @@ export class Invariants {
       processes,
       networkFor: (address) => this.#networkFor(address),
       reportViolation: (message) => this.reportViolation(message),
-      reachesApi: (node) => api.reaches(node),
+      reachesApi: (node) => api.serves(node),
       restoredMs: () => api.restoredMs,
       isSlow: () => api.slowMs > 0,
     });
@@ -184,7 +184,7 @@ export class Invariants {
    */
   #isSplitWithoutApi(): boolean {
     return this.#networks.some((network) => {
-      const lacksApi = network.nodes.some((node) => !this.#api.reaches(node));
+      const lacksApi = network.nodes.some((node) => !this.#api.serves(node));
       return lacksApi && network.nodes.some((node) => !network.isAttached(node));
     });
   }

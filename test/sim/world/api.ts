@@ -1,5 +1,6 @@
-/** The simulated API server. Calls have latency and outages, lists may be stale, and watches may lag, hang or break. */
-import type { ReflectorFailure } from "../../../lib/kube/reflector-types.ts";
+/** The simulated API server. Calls have latency, outages and errors, lists may be stale, and watches may lag, hang or break. */
+import { errorFromStatus, type KubeError } from "../../../lib/kube/errors.ts";
+import { classifyFailure, type ReflectorFailure } from "../../../lib/kube/reflector-types.ts";
 import type { Json } from "../../../lib/model/decode.ts";
 import { type SpeakerLease, serializeSpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
@@ -55,6 +56,10 @@ const BOOKMARK_MS = 55_000;
 /** For this long after an outage, a list may come from a server that has not caught up. */
 const UNSETTLED_MS = 5_000;
 const UNANSWERED: ReflectorFailure = { kind: "unanswered", retryAfterMs: undefined };
+const NOT_READY = errorFromStatus(503, { message: "apiserver not ready" });
+const ETCD_FULL = errorFromStatus(500, { message: "etcdserver: mvcc: database space exceeded" });
+
+export type Verb = "read" | "write";
 
 export class SimApi {
   readonly store = new SimStore();
@@ -72,6 +77,10 @@ export class SimApi {
   allowsKubeletLeaseReads = true;
   kubeletLeaseReads = 0;
   up = true;
+  /** The share of calls and new watches that get a 503. At 1, open watches end too. */
+  errorShare = 0;
+  /** Writes get a 500, while reads and watches work. */
+  isEtcdFull = false;
   /** The maximum extra latency of a call, half in each direction. */
   slowMs = 0;
   /** Lists and watches lag by up to this much. Reads of a single object do not. */
@@ -115,8 +124,18 @@ export class SimApi {
     return this.up && !this.cutOff.has(node) && !this.away.has(node);
   }
 
+  /** Whether the server is up, and replies without errors. */
+  get isHealthy(): boolean {
+    return this.up && this.errorShare === 0 && !this.isEtcdFull;
+  }
+
+  /** Whether the node can rely on reading and writing. */
+  serves(node: string): boolean {
+    return this.isHealthy && this.reaches(node);
+  }
+
   kubeletReaches(node: string): boolean {
-    if (this.idleKubelets.has(node)) return false;
+    if (this.idleKubelets.has(node) || !this.isHealthy) return false;
     return this.reaches(node) || (this.up && this.withoutProxyRules.has(node) && !this.away.has(node));
   }
 
@@ -128,9 +147,9 @@ export class SimApi {
 
   /**
    * Runs `operation` on the server and passes its result to `reply`. The result is undefined if the call timed out,
-   * whether or not the operation ran.
+   * whether or not the operation ran, or if the server replied with `error`.
    */
-  call<T>(node: string, operation: () => T, reply: (result: T | undefined) => void): void {
+  call<T>(node: string, verb: Verb, operation: () => T, reply: (result?: T, error?: KubeError) => void): void {
     this.#options.transcript?.append(this.#timeline.now, node, "calls");
     const latency = () => 1 + this.#random() * (this.#options.latencyMsMax + this.slowMs / 2);
     this.#timeline.after(latency(), () => {
@@ -138,12 +157,18 @@ export class SimApi {
         this.#timeline.after(TIMEOUT_MS, () => reply(undefined));
         return;
       }
-      const result = operation();
+      const error = this.#drawError(verb);
+      const result = error === undefined ? operation() : undefined;
       this.#timeline.after(latency(), () => {
-        if (this.reaches(node)) reply(result);
+        if (this.reaches(node)) reply(result, error);
         else this.#timeline.after(TIMEOUT_MS, () => reply(undefined));
       });
     });
+  }
+
+  #drawError(verb: Verb): KubeError | undefined {
+    if (this.errorShare > 0 && this.#random() < this.errorShare) return NOT_READY;
+    return this.isEtcdFull && verb === "write" ? ETCD_FULL : undefined;
   }
 
   read(name: string): ReadResult {
@@ -200,7 +225,7 @@ export class SimApi {
   }
 
   /** A list without a resourceVersion. After an outage it sometimes comes from a server that has not caught up. */
-  list(node: string, kind: Kind, reply: (list: List | undefined) => void): void {
+  list(node: string, kind: Kind, reply: (list?: List, error?: KubeError) => void): void {
     const operation = (): List => {
       const { now } = this.#timeline;
       const isUnsettled = now < this.#settledMs + UNSETTLED_MS && this.#random() < 0.3;
@@ -209,7 +234,7 @@ export class SimApi {
       const items = this.store.at(kind, revision).map(itemOf);
       return { items, resourceVersion: String(revision) };
     };
-    this.call(node, operation, reply);
+    this.call(node, "read", operation, reply);
   }
 
   /** Opens a watch at a revision. The returned function closes it without notifying the client. */
@@ -226,7 +251,7 @@ export class SimApi {
   settleConnections(): void {
     this.#settledMs = this.#timeline.now;
     for (const monitor of [...this.#monitors]) {
-      if (!this.up) this.#end(monitor, UNANSWERED);
+      if (!this.up || this.errorShare === 1) this.#end(monitor, UNANSWERED);
       else if (!this.reaches(monitor.node)) continue;
       else if (!monitor.attached) this.#attach(monitor);
       else while (monitor.open && monitor.pending.length > 0) this.#arrive(monitor);
@@ -262,6 +287,11 @@ export class SimApi {
     }
     // A connection that is never established reports no error. The client gives up when its Lease renewal fails.
     if (!this.reaches(monitor.node)) return;
+    const error = this.#drawError("read");
+    if (error !== undefined) {
+      this.#end(monitor, classifyFailure(error));
+      return;
+    }
     monitor.attached = true;
     for (const change of this.store.since(monitor.kind, monitor.from)) this.#send(monitor, change);
   }

@@ -287,6 +287,11 @@ export class Cluster {
     this.#reconnect();
   }
 
+  setApiErrorShare(share: number): void {
+    this.api.errorShare = share;
+    this.#reconnect();
+  }
+
   /** Clears all faults: every node that is not retired has a running speaker, and every network path works. */
   heal(): void {
     this.stalling.clear();
@@ -302,6 +307,8 @@ export class Cluster {
     for (const node of this.retired) this.network.off.add(node);
     this.api.slowMs = 0;
     this.api.laggingMs = 0;
+    this.api.errorShare = 0;
+    this.api.isEtcdFull = false;
     this.setApiUp(true);
     this.invariants.onHealed();
   }
@@ -346,7 +353,7 @@ export class Cluster {
   #nodeController(): void {
     for (const node of this.names) {
       if (this.api.kubeletReaches(node)) this.#runKubelet(node);
-      if (!this.api.up) this.#lastSeen.set(node, this.timeline.now);
+      if (!this.api.isHealthy) this.#lastSeen.set(node, this.timeline.now);
       const ready = this.timeline.now - (this.#lastSeen.get(node) ?? 0) < NOT_READY_MS;
       if (ready !== this.api.nodes.get(node)?.ready) this.api.putNode(node, nodeObject({ ready }));
     }

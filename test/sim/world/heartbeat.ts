@@ -1,6 +1,7 @@
 /**
  * Runs the real heartbeat state machine against the simulated API server, and models what each call does to the Lease.
  */
+import { outcomeOfError } from "../../../lib/kube/lease-loop.ts";
 import { nodeInfoAnnotations, type SpeakerLease, type SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import { initialHeartbeat, stepHeartbeat } from "../../../speaker/lease/heartbeat.ts";
 import type {
@@ -66,8 +67,12 @@ export class SimHeartbeat {
     const { wallText } = this.#timeline;
     this.#api.call(
       state.node,
+      call.type === "read" ? "read" : "write",
       () => perform(this.#api, state, call, wallText),
-      (response) => this.#hooks.runOrDefer(() => this.input(inputOf(request, response))),
+      (response, error) =>
+        this.#hooks.runOrDefer(() =>
+          this.input(error === undefined ? inputOf(request, response) : outcomeOfError(request, error)),
+        ),
     );
   }
 }

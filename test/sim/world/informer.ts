@@ -5,6 +5,7 @@
 import { ObjectCache } from "../../../lib/kube/object-cache.ts";
 import { initialReflector, stepReflector } from "../../../lib/kube/reflector.ts";
 import type { Delivery, ReflectorEffect, ReflectorFailure, ReflectorInput } from "../../../lib/kube/reflector-types.ts";
+import { classifyFailure } from "../../../lib/kube/reflector-types.ts";
 import type { SimApi } from "./api.ts";
 import type { Kind, Objects } from "./store.ts";
 import type { Time } from "./timeline.ts";
@@ -84,11 +85,11 @@ export class SimInformer<K extends Kind> {
   #execute(effect: ReflectorEffect): void {
     switch (effect.type) {
       case "list":
-        this.#api.list(this.#node, this.#kind, (list) =>
+        this.#api.list(this.#node, this.#kind, (list, error) =>
           this.#hooks.runOrDefer(() =>
             this.input(
               list === undefined
-                ? { type: "list-failed", request: effect.request, failure: UNANSWERED }
+                ? { type: "list-failed", request: effect.request, failure: error ? classifyFailure(error) : UNANSWERED }
                 : { type: "listed", request: effect.request, ...list, continueToken: "" },
             ),
           ),

@@ -243,6 +243,7 @@ export class SimProcess {
         if (releasesWhileAnnouncing(this, name, holder))
           this.#options.onViolation(`${node} releases ${name} while its worker still replies`);
         this.#records.call(
+          "write",
           () => api.compareAndSet(name, uid, fromEpoch, resourceVersion, holder, node),
           (result) => this.post({ type: "written", name, epoch: holder.epoch, result: result ?? { kind: "unknown" } }),
         );
@@ -251,6 +252,7 @@ export class SimProcess {
       case "read": {
         const { name, id } = effect;
         this.#records.call(
+          "read",
           () => api.read(name),
           (result) => this.post({ type: "read", name, id, result: result ?? { kind: "failed" } }),
         );
@@ -259,6 +261,7 @@ export class SimProcess {
       case "read-kubelet-lease":
         api.call(
           node,
+          "read",
           () => api.readKubeletLease(effect.node),
           (renewTime) => {
             if (renewTime !== undefined)

@@ -1,7 +1,7 @@
 import type { HolderIntent } from "../../../speaker/layer2/election/types.ts";
 import { CONCURRENT_RECORD_CALLS_MAX } from "../../../speaker/layer2/io/concurrency-limiter.ts";
 import type { SpeakerEffect } from "../../../speaker/layer2/node/state.ts";
-import type { SimApi } from "./api.ts";
+import type { SimApi, Verb } from "./api.ts";
 import type { SimProcess } from "./process.ts";
 
 type ConditionEffect = Extract<SpeakerEffect, { type: "condition" }>;
@@ -15,7 +15,7 @@ export function postCondition(api: SimApi, by: string, { condition: desired, nam
     const condition = { ...desired, lastTransitionTime: "", observedGeneration: undefined };
     api.putVip({ ...vip, conditions: [...others, condition] });
   };
-  api.call(by, operation, () => {});
+  api.call(by, "write", operation, () => {});
 }
 
 /**
@@ -43,9 +43,9 @@ export class SimRecords {
     this.#runOrDefer = runOrDefer;
   }
 
-  call<T>(operation: () => T, reply: (result: T | undefined) => void): void {
+  call<T>(verb: Verb, operation: () => T, reply: (result: T | undefined) => void): void {
     this.#waiting.push(() =>
-      this.#api.call(this.#node, operation, (result) =>
+      this.#api.call(this.#node, verb, operation, (result) =>
         this.#runOrDefer(() => {
           this.#inFlight -= 1;
           reply(result);
