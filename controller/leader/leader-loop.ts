@@ -59,8 +59,6 @@ export class Leader {
         onOutcome: (call, outcome) => callsCounter.inc({ call: call.type, outcome }),
         onEvent: (event) => this.#emit(event),
         failureMessage: "Leader Lease request failed",
-        // Every request without a response closes the connections.
-        sameOutageMs: 0,
       },
       options,
     );

@@ -107,7 +107,7 @@ export type LeaderEvent =
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
   /** The API server served or refused a Lease request. */
   | { readonly type: "api-responded" }
-  /** A Lease request got no response. The loop closes all API connections before it passes this event on. */
+  /** A Lease request got no response. At the first of an outage, the loop closes all API connections. */
   | { readonly type: "api-unresponsive" }
   /** The API server cannot serve a Lease request now. */
   | { readonly type: "api-unavailable" }

@@ -10,6 +10,12 @@ import { SerialQueue } from "../runtime/serial-queue.ts";
 import type { KubeApi } from "./api.ts";
 import { isNoResponse, KubeError } from "./errors.ts";
 
+/**
+ * When a Lease request gets no response, the other API connections may be stuck too, and are closed. If another one got
+ * none within this time, the server is probably overloaded, as after its restart. Closing them again would add to that.
+ */
+const SAME_OUTAGE_MS = 30_000;
+
 /** The effect that asks for an API request. `request` is its ID, which the outcome repeats. */
 export interface RequestEffect<Call> {
   readonly type: "request";
@@ -54,11 +60,6 @@ interface LeaseMachine<State, Input, Call, Event, Lease> {
   readonly onEvent: (event: Event) => void;
   /** The log message for a request that did not succeed. */
   readonly failureMessage: string;
-  /**
-   * On the event "api-unresponsive", the loop closes all API connections, because the others may be dead too. It leaves
-   * them open if the previous such event was less than this long ago.
-   */
-  readonly sameOutageMs: number;
 }
 
 export interface LeaseLoopDeps {
@@ -105,7 +106,7 @@ export class LeaseLoop<State, Input, Call extends Tagged, Event extends Tagged, 
   #emit(event: Event): void {
     if (event.type === "api-unresponsive") {
       const now = this.#deps.clock.monotonicMs();
-      const isNewOutage = now >= this.#lastNoResponseMs + this.#machine.sameOutageMs;
+      const isNewOutage = now >= this.#lastNoResponseMs + SAME_OUTAGE_MS;
       this.#lastNoResponseMs = now;
       if (isNewOutage) this.#deps.api.closeConnections();
     }

@@ -16,11 +16,6 @@ const leaseCalls = counter("berth_lease_calls_total", "API requests for this nod
 ]);
 const renewSeconds = histogram("berth_lease_renew_seconds", "Duration of this node's Lease renewals.");
 
-/**
- * When a Lease request gets no response, the other API connections may be dead too, and are closed. If another one got
- * none within this time, the server is probably overloaded, as after its restart. Closing them again would add to that.
- */
-const SAME_OUTAGE_MS = 30_000;
 /** How long the creation of the Lease waits for its owner. Short enough that both requests end within REQUEST_LOST_MS. */
 const OWNER_TIMEOUT_MS = 500;
 
@@ -59,7 +54,6 @@ export class Heartbeat {
         },
         onEvent: (event) => this.#emit(event),
         failureMessage: "Lease request failed",
-        sameOutageMs: SAME_OUTAGE_MS,
       },
       options,
     );
