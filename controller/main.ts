@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
+import { setUserTimeout } from "../lib/kube/user-timeout.ts";
 import { instanceId } from "../lib/model/speaker-lease.ts";
 import { startHealthServer } from "../lib/program/health.ts";
 import { onShutdown } from "../lib/program/shutdown.ts";
@@ -26,7 +27,7 @@ start(flags, log).catch((thrown) => {
 
 async function start(options: ControllerFlags, log: ProgramLogger): Promise<void> {
   const config = loadKubeConfig(options.kubeconfig);
-  const api = createKubeApi({ config, userAgent: "berth-controller" });
+  const api = createKubeApi({ config, userAgent: "berth-controller", onConnect: setUserTimeout });
   const { namespace, podName, classLess, concurrency } = options;
   const identity = instanceId(options.podUid, randomUUID());
   const app = new App({

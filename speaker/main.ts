@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import { createKubeApi } from "../lib/kube/client.ts";
 import { loadKubeConfig } from "../lib/kube/kubeconfig.ts";
 import { createLogLevelHandler } from "../lib/kube/log-level.ts";
+import { setUserTimeout } from "../lib/kube/user-timeout.ts";
 import { instanceId } from "../lib/model/speaker-lease.ts";
 import { startHealthServer } from "../lib/program/health.ts";
 import { onShutdown } from "../lib/program/shutdown.ts";
@@ -104,7 +105,11 @@ function createContext(
 ): ProtocolContext {
   const { nodeName: node, namespace } = flags;
   const instance = instanceId(flags.podUid, randomUUID());
-  const api = createKubeApi({ config: loadKubeConfig(flags.kubeconfig), userAgent: "berth-speaker" });
+  const api = createKubeApi({
+    config: loadKubeConfig(flags.kubeconfig),
+    userAgent: "berth-speaker",
+    onConnect: setUserTimeout,
+  });
   const deps = { clock: systemClock, random: systemRandom, log };
   const common = { ...deps, api, namespace, node, instance };
   const leaseOwner = new LeaseOwner(common);

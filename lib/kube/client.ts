@@ -2,9 +2,8 @@
  * Implements KubeApi. Credentials come from the KubeConfig of @kubernetes/client-node, and requests and watches are
  * plain JSON over lib/kube/transport.ts.
  *
- * All connections belong to one transport, so that they can be closed together. The program does so when it fails to
- * renew its Lease, which suggests that the API server has become unreachable. A connection whose remote end has died
- * silently would otherwise stay open for minutes.
+ * All connections belong to one transport, so that they can be closed together. The program does so when a Lease
+ * request gets no response, because a server that hangs keeps its connections open.
  */
 import type { RequestOptions as HttpsOptions } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -13,7 +12,7 @@ import { counter, histogram } from "../runtime/metrics.ts";
 import type { KubeApi, PatchType, RequestOptions, WatchHandle, WatchHandlers } from "./api.ts";
 import { errorFromStatus, errorFromThrown, KubeError } from "./errors.ts";
 import { OpenWatch } from "./open-watch.ts";
-import { type HttpResponse, type TlsMaterial, Transport } from "./transport.ts";
+import { type HttpResponse, type TlsMaterial, Transport, type TransportOptions } from "./transport.ts";
 
 /** The default timeout for a request. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -43,14 +42,12 @@ const requestDuration = histogram("berth_api_request_seconds", "Duration of API 
 type Verb = "get" | "create" | "replace" | "patch" | "delete";
 const METHOD = { get: "GET", create: "POST", replace: "PUT", patch: "PATCH", delete: "DELETE" } as const;
 
-interface KubeApiOptions {
+interface KubeApiOptions extends TransportOptions {
   readonly config: KubeConfig;
   /** For example `berth-speaker/0.1.0`. The API server derives the field manager from the part before the slash. */
   readonly userAgent: string;
   /** Milliseconds without a byte after which a watch ends with "api-timeout". Default 100,000. */
   readonly watchIdleMs?: number;
-  /** A Unix socket to connect to instead of the server's host. */
-  readonly socketPath?: string | undefined;
   /** Recognises an error response that a proxy wrote itself. Returns undefined for the API server's responses. */
   readonly parseProxyError?: (response: HttpResponse) => KubeError | undefined;
 }
@@ -75,7 +72,7 @@ class Client implements KubeApi {
 
   constructor(options: KubeApiOptions) {
     this.#options = options;
-    this.#transport = new Transport(options.config.getCurrentCluster()?.server ?? "", options.socketPath);
+    this.#transport = new Transport(options.config.getCurrentCluster()?.server ?? "", options);
     this.#config = options.config;
   }
 

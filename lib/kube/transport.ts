@@ -4,7 +4,8 @@
  * HTTP/2 is avoided because all requests would share one connection: if it stalled, the watches and the renewals of the
  * program's Lease would fail together.
  *
- * Connections are reused, so with several API servers, a process stays with one until its connections break.
+ * With several API servers, each connection may lead to a different one, so each must notice by itself that its server
+ * has died.
  */
 import {
   type Agent,
@@ -16,15 +17,16 @@ import {
   type IncomingMessage,
 } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import type { Socket, TcpNetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
+import { CONNECT_TIMEOUT_MS, connectTimeoutError, raceConnections } from "./connect.ts";
 import { KubeError } from "./errors.ts";
 
-const CONNECT_TIMEOUT_MS = 5_000;
 /** A connection without a request is closed after this time. */
 const IDLE_CONNECTION_MS = 30_000;
-/** The idle time after which the kernel sends TCP keepalive probes (tcp(7), TCP_KEEPIDLE). */
-const KEEPALIVE_IDLE_MS = 15_000;
+/** The idle time after which the kernel sends TCP keepalive probes, a second apart (tcp(7), TCP_KEEPIDLE). */
+const KEEPALIVE_IDLE_MS = 1_000;
 /**
  * One connection for each controller worker (`--concurrency` goes up to 256), and the rest for watches and Leases.
  * Further requests queue in the agent.
@@ -40,6 +42,13 @@ const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
 /** The server verification settings and the client certificate. */
 export type TlsMaterial = Pick<ConnectionOptions, "ca" | "cert" | "key" | "servername" | "rejectUnauthorized">;
+
+export interface TransportOptions {
+  /** A Unix socket to connect to instead of the server's host. */
+  readonly socketPath?: string | undefined;
+  /** Sets socket options on each new TCP connection. */
+  readonly onConnect?: (socket: Socket) => void;
+}
 
 interface HttpRequest {
   readonly method: string;
@@ -65,7 +74,7 @@ interface StreamHandlers {
 
 export class Transport {
   readonly #secure: boolean;
-  readonly #socketPath: string | undefined;
+  readonly #options: TransportOptions;
   readonly #server: { readonly host: string; readonly port: string; readonly prefix: string };
   /**
    * The current connection pool. `material` joins its TLS settings into one string, so that a change is easy to detect.
@@ -76,10 +85,10 @@ export class Transport {
 
   /**
    * `server` is an http: or https: URL, whose path is prepended to every request path. Throws a TypeError if it is not
-   * a URL. With `socketPath`, connections go to that Unix socket instead of the URL's host.
+   * a URL.
    */
-  constructor(server: string, socketPath?: string) {
-    this.#socketPath = socketPath;
+  constructor(server: string, options: TransportOptions) {
+    this.#options = options;
     const { protocol, hostname, port, pathname } = new URL(server);
     this.#secure = protocol === "https:";
     this.#server = { host: hostname.replace(/^\[|\]$/g, ""), port, prefix: pathname.replace(/\/+$/, "") };
@@ -146,9 +155,10 @@ export class Transport {
     const { method, body } = call;
     // Node sets Content-Length automatically, except for DELETE.
     const length = body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
+    const agent = this.#agentFor(tls);
     const request = (this.#secure ? httpsRequest : httpRequest)({
-      ...{ host, port, method, path: `${prefix}${call.path}`, agent: this.#agentFor(tls) },
-      socketPath: this.#socketPath,
+      ...{ host, port, method, path: `${prefix}${call.path}`, agent, isNeeded: () => !pending.isDone },
+      socketPath: this.#options.socketPath,
       headers: { ...call.headers, ...length },
     });
     const timedOut = () => new KubeError("api-timeout", `${method} ${call.path}: no data received for ${timeoutMs} ms`);
@@ -159,7 +169,11 @@ export class Transport {
       request,
       setTimeout(() => pending.fail(timedOut()), timeoutMs),
       untrack,
-      onFailure,
+      (error) => {
+        // The idle connections may lead to the same dead server, and the retry would then wait again.
+        closeIdleConnections(agent);
+        onFailure(error);
+      },
     );
     this.#inFlight.add(pending);
     return pending;
@@ -168,7 +182,7 @@ export class Transport {
   #agentFor(tls: TlsMaterial): Agent {
     const material = [tls.ca, tls.cert, tls.key, tls.servername].map(String).join("\n");
     if (this.#agent?.material === material) return this.#agent.agent;
-    const agent = createAgent(this.#secure ? tls : undefined);
+    const agent = createAgent(this.#secure ? tls : undefined, this.#options);
     if (this.#agent !== undefined) retireAgent(this.#agent.agent);
     this.#agent = { agent, material };
     return agent;
@@ -248,7 +262,7 @@ function onResponseEnd(pending: PendingRequest, response: IncomingMessage, onEnd
   response.on("close", () => pending.fail(new Error("connection closed before the response was complete")));
 }
 
-function createAgent(tls: TlsMaterial | undefined): Agent {
+function createAgent(tls: TlsMaterial | undefined, { socketPath, onConnect }: TransportOptions): Agent {
   const options: AgentOptions = {
     keepAlive: true,
     keepAliveMsecs: KEEPALIVE_IDLE_MS,
@@ -256,11 +270,20 @@ function createAgent(tls: TlsMaterial | undefined): Agent {
     timeout: IDLE_CONNECTION_MS,
   };
   const agent = tls === undefined ? new HttpAgent(options) : new HttpsAgent({ ...options, ...tlsOptions(tls) });
-  const connect = agent.createConnection.bind(agent);
+  if (socketPath !== undefined) return agent;
+  const connectTls = agent.createConnection.bind(agent);
+  // The agent passes on the request's options, including `isNeeded`.
+  const connect = async (to: TcpNetConnectOpts & { isNeeded: () => boolean }): Promise<Duplex> => {
+    // The agent counts a connection only once it has the socket.
+    agent.maxSockets -= 1;
+    const socket = await raceConnections(to, to.isNeeded).finally(() => agent.maxSockets++);
+    onConnect?.(socket);
+    return tls === undefined ? socket : withHandshakeTimeout(connectTls({ ...to, ...{ socket } }) as Duplex);
+  };
   agent.createConnection = (to, callback) => {
-    const socket = connect(to, callback);
-    if (socket) setConnectTimeout(socket, tls === undefined ? "connect" : "secureConnect");
-    return socket;
+    const done = callback as (error: Error | null, socket?: Duplex) => void;
+    connect(to as Parameters<typeof connect>[0]).then((socket) => done(null, socket), done);
+    return undefined;
   };
   return agent;
 }
@@ -279,15 +302,18 @@ function tlsOptions({ ca, cert, key, servername, rejectUnauthorized }: TlsMateri
   };
 }
 
-function setConnectTimeout(socket: Duplex, connectEvent: "connect" | "secureConnect"): void {
-  const error = new KubeError("api-timeout", `connecting to the API server timed out after ${CONNECT_TIMEOUT_MS} ms`);
-  const timer = setTimeout(() => socket.destroy(error), CONNECT_TIMEOUT_MS);
+function withHandshakeTimeout(socket: Duplex): Duplex {
+  const timer = setTimeout(() => socket.destroy(connectTimeoutError()), CONNECT_TIMEOUT_MS);
   const stop = (): void => clearTimeout(timer);
-  socket.once(connectEvent, stop).once("close", stop);
+  return socket.once("secureConnect", stop).once("close", stop);
 }
 
 /** Used after a certificate rotation. Requests in progress finish normally, but their connections are not reused. */
 function retireAgent(agent: Agent): void {
   agent.maxFreeSockets = 0;
+  closeIdleConnections(agent);
+}
+
+function closeIdleConnections(agent: Agent): void {
   for (const sockets of Object.values(agent.freeSockets)) for (const socket of sockets ?? []) socket.destroy();
 }

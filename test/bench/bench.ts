@@ -7,6 +7,7 @@
  * have their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
  */
 import { measureAllocation, type OtherPools } from "./allocate.ts";
+import { apiServerDeathNames, measureApiServerDeath } from "./api-server-death.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
@@ -48,6 +49,7 @@ const allNames: readonly string[] = [
   ...memoryScaleNames,
   ...figures.map(({ name }) => name),
   ...deadNodeNames,
+  ...apiServerDeathNames,
   ...connectionsNames,
   ...lanNames,
   ...bgpNames,
@@ -75,6 +77,7 @@ async function main(only: string): Promise<void> {
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureDeadNodeRows(chosen);
+  await measureApiServerDeath(chosen);
   await measureConnections(chosen);
   await measureLan(chosen);
   await measureBgp(chosen);

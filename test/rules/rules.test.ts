@@ -52,12 +52,16 @@ describe("packageOwners", () => {
       ["1: @kubernetes/client-node is imported by lib/kube/{client,kubeconfig,port-forward}.ts only"],
     ],
     ["speaker/sockets/socket.ts", 'import koffi from "koffi";', []],
-    ["speaker/main.ts", 'const koffi = require("koffi");', ["1: koffi is imported by speaker/sockets/** only"]],
+    [
+      "speaker/main.ts",
+      'const koffi = require("koffi");',
+      ["1: koffi is imported by speaker/sockets/**, lib/kube/user-timeout.ts only"],
+    ],
     [
       "speaker/loop.ts",
       'import { connect } from "node:net";',
       [
-        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, lib/program/health-probe.ts, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
+        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, lib/kube/{connect,transport,user-timeout}.ts, lib/program/health-probe.ts, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
       ],
     ],
     [
