@@ -15,6 +15,10 @@ export type PortForwarder = (
 ) => Promise<void>;
 
 export function createPortForwarder(config: KubeConfig): PortForwarder {
+  // Like kubectl, trust a CA even if it is not self-signed.
+  const trusting: KubeConfig = Object.create(config);
+  trusting.applyToHTTPSOptions = (options) =>
+    config.applyToHTTPSOptions(Object.assign(options, { allowPartialTrustChain: true }));
   return async ({ namespace, name }, port, stream) => {
     const target = `port ${port} of pod ${name}`;
     let errorOutput = "";
@@ -24,7 +28,7 @@ export function createPortForwarder(config: KubeConfig): PortForwarder {
         done();
       },
     });
-    const socket = await new PortForward(config)
+    const socket = await new PortForward(trusting)
       .portForward(namespace, name, [port], stream, errorStream, stream)
       .catch((thrown: unknown) => {
         throw toKubeError(thrown, target);

@@ -296,7 +296,8 @@ function tlsOptions({ ca, cert, key, servername, rejectUnauthorized }: TlsMateri
     ...(key === undefined ? {} : { key }),
   };
   return {
-    secureContext: createSecureContext(material),
+    // Like kubectl, trust a CA even if it is not self-signed.
+    secureContext: createSecureContext({ ...material, allowPartialTrustChain: true }),
     ...(servername === undefined ? {} : { servername }),
     ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
   };

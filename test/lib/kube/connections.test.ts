@@ -5,10 +5,12 @@ import type { AddressInfo, Socket } from "node:net";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { afterEach, describe, expect, test } from "@jest/globals";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
+import { createPortForwarder } from "../../../lib/kube/port-forward.ts";
 import { type FakeServer, json, type RequestHandler, startFakeServer } from "./fake-server.ts";
 
 const undo: (() => unknown)[] = [];
@@ -116,6 +118,20 @@ describe("TLS", () => {
     expect(await trusting.get("/a")).toEqual({ good: true });
     const named = client(one, {}, { caFile: fixture("old-ca.pem"), tlsServerName: "another.example" });
     await expect(named.get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
+  });
+
+  test("trusts an intermediate CA without its root, as kubectl does", async () => {
+    const trusted = { caFile: fixture("intermediate-ca.pem") };
+    const one = await server(good, certificate("intermediate-server"));
+    expect(await client(one, {}, trusted).get("/a")).toEqual({ good: true });
+    const other = await server(good, certificate("old-server"));
+    await expect(client(other, {}, trusted).get("/a")).rejects.toMatchObject({ code: "api-unreachable" });
+  });
+
+  test("port forwarding trusts an intermediate CA too", async () => {
+    const one = await server((_, response) => json(response, 403, {}), certificate("intermediate-server"));
+    const forward = createPortForwarder(one.config({}, { caFile: fixture("intermediate-ca.pem") }));
+    await expect(forward({ namespace: "a", name: "b" }, 80, new PassThrough())).rejects.toMatchObject({ status: 403 });
   });
 
   test("presents the client certificate, also for watches", async () => {
