@@ -21,6 +21,7 @@ export function raceConnections(options: TcpNetConnectOpts, isNeeded: () => bool
   const finish = (result: Socket | Error): void => {
     clearInterval(timer);
     for (const socket of attempts) if (socket !== result) socket.destroy();
+    attempts.clear();
     if (result instanceof Socket) resolve(result);
     else reject(result);
   };
@@ -37,7 +38,8 @@ export function raceConnections(options: TcpNetConnectOpts, isNeeded: () => bool
   const timer = setInterval(() => {
     ticks += 1;
     if (!isNeeded() || ticks * NEXT_ATTEMPT_MS >= CONNECT_TIMEOUT_MS) finish(connectTimeoutError());
-    else if (ticks < MAX_ATTEMPTS) startAttempt();
+    // In a busy process, the timer fires before the event of a connection that is already established.
+    else if (ticks < MAX_ATTEMPTS) setImmediate(() => attempts.size > 0 && startAttempt());
   }, NEXT_ATTEMPT_MS);
   startAttempt();
   return promise;

@@ -1,4 +1,5 @@
 /** The client's connections to the API server: their number, lifetime and TLS certificates. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { ServerOptions } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
@@ -7,9 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { afterEach, describe, expect, test } from "@jest/globals";
+import { afterEach, describe, expect, jest, test } from "@jest/globals";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { createKubeApi } from "../../../lib/kube/client.ts";
+import { raceConnections } from "../../../lib/kube/connect.ts";
 import { createPortForwarder } from "../../../lib/kube/port-forward.ts";
 import { type FakeServer, json, type RequestHandler, startFakeServer } from "./fake-server.ts";
 
@@ -87,6 +89,20 @@ describe("connections", () => {
     await until(() => waiting.length === 12);
     for (const answer of waiting.splice(0)) answer();
     expect(await Promise.all(all)).toHaveLength(284);
+  });
+
+  test("opens no second connection because the process was busy while connecting", async () => {
+    const one = await server(good);
+    const { port } = new URL(one.config().clusters[0]?.server ?? "");
+    const opened = jest.fn();
+    subscribe("net.client.socket", opened);
+    undo.push(() => unsubscribe("net.client.socket", opened));
+    await new Promise((resolve) => setImmediate(resolve));
+    const connecting = raceConnections({ host: "127.0.0.1", port: Number(port) }, () => true);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    (await connecting).destroy();
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(opened).toHaveBeenCalledTimes(1);
   });
 
   test("aborts queued requests together with the active ones", async () => {
