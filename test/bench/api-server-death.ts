@@ -1,15 +1,13 @@
 /**
- * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept a new
- * Service until it has its address. In `leader-survives`, Berth's active controller runs on another node. In
+ * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept writes
+ * until a new Service, created at that moment, has its address. In `leader-survives`, Berth's active controller runs on another node. In
  * `leader-dies`, it runs on the dead one.
  *
  * The controllers are replaced before each run, so that their connections are spread over all three servers again.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { createKubeApi } from "../../lib/kube/client.ts";
 import { loadKubeConfig } from "../../lib/kube/kubeconfig.ts";
 import type { Json } from "../../lib/model/decode.ts";
-import { BerthError } from "../../lib/runtime/errors.ts";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { pool, service } from "../e2e/manifests.ts";
 import { findEtcdLeader } from "./dead-node/outage.ts";
@@ -19,25 +17,27 @@ import { inSharedLab } from "./fixture.ts";
 const GOALS_MS = { "api-server-death/leader-survives": 5_000, "api-server-death/leader-dies": 15_000 };
 export const apiServerDeathNames: readonly string[] = Object.keys(GOALS_MS);
 
-const SERVICES = "/api/v1/namespaces/default/services";
+const DEFAULT_NAMESPACE = "/api/v1/namespaces/default";
 const WAIT = { timeoutMs: 90_000, everyMs: 50 };
 
-/** Sends the request every 200 ms on a new connection. Resolves with the time at which the first one succeeded. */
+/** Tries a small write every 200 ms. Creates the Service once one succeeds, and resolves with the time of that success. */
 async function createWhenPossible({ lab }: Berth, name: string): Promise<number> {
   const api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "bench" });
-  const deadlineMs = performance.now() + WAIT.timeoutMs;
-  let acceptedMs: number | undefined;
-  const accept = (): void => {
-    acceptedMs ??= performance.now();
+  const accepted = Promise.withResolvers<number>();
+  const tryWrite = (): void => {
+    api.create(`${DEFAULT_NAMESPACE}/configmaps`, { metadata: { generateName: "write-" } }).then(
+      () => accepted.resolve(performance.now()),
+      () => {},
+    );
   };
-  while (acceptedMs === undefined && performance.now() < deadlineMs) {
-    api.create(SERVICES, service(name) as Json).then(accept, (thrown) => {
-      if (BerthError.from(thrown).code === "conflict") accept();
-    });
-    await sleep(200);
-  }
-  api.closeConnections();
-  if (acceptedMs === undefined) throw new Error("the API servers accept no writes");
+  const retries = setInterval(tryWrite, 200);
+  const deadline = setTimeout(() => accepted.reject(new Error("the API servers accept no writes")), WAIT.timeoutMs);
+  tryWrite();
+  const acceptedMs = await accepted.promise.finally(() => {
+    clearInterval(retries);
+    clearTimeout(deadline);
+  });
+  await api.create(`${DEFAULT_NAMESPACE}/services`, service(name) as Json).finally(() => api.closeConnections());
   return acceptedMs;
 }
 

@@ -42,6 +42,7 @@ async function runOutage(outage: Outage): Promise<{ connections: number; lists: 
   );
   const leader = new Leader({
     ...{ ...deps, api, namespace: "berth-system", name: "berth-controller", identity: "pod/1" },
+    leaseSeconds: 10,
     onEvent: ({ type }) => {
       if (type === "api-responded") for (const informer of informers) informer.retryNow();
     },
