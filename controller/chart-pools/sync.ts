@@ -5,13 +5,14 @@
  *
  * The chart repeats this file's checks and conversions in templates/_validate.tpl, so change both together.
  */
-import type { KubeApi } from "../../lib/kube/api.ts";
+import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asObject, asText, fields, items, type Json, type JsonObject, parseMeta } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { compilePool, isFatal } from "../ipam/pools/pool-config.ts";
+import type { HookApi } from "./retry.ts";
 
 const APPLY_QUERY = { fieldManager: "berth-chart", force: "true", fieldValidation: "Strict" };
 
@@ -61,7 +62,7 @@ interface Entry {
  * rejects with "bad-config" and changes nothing.
  */
 export async function syncChartValues(
-  api: KubeApi,
+  api: HookApi,
   values: ChartValues,
   printLine: (line: string) => void,
 ): Promise<void> {
@@ -92,7 +93,8 @@ export async function syncChartValues(
     for (const { name, uid, annotations } of items(list["items"]).flatMap((raw) => parseMeta(raw) ?? [])) {
       if (annotations[resource.annotation] !== name || find(resource, name) !== undefined) continue;
       const options = { apiVersion: "v1", kind: "DeleteOptions", preconditions: { uid } };
-      await api.delete(apiPath(API_VERSION, resource.plural, { name }), options);
+      // An earlier attempt may have deleted the object without a response.
+      await ignoreNotFound(api.delete(apiPath(API_VERSION, resource.plural, { name }), options));
       printLine(`${resource.kind.toLowerCase()}/${name} deleted`);
     }
   }
@@ -117,7 +119,7 @@ function normalizeField(key: string, value: Json): Json {
 }
 
 /** Has the API server validate the object without storing it. */
-async function findProblems(api: KubeApi, entry: Entry): Promise<readonly string[]> {
+async function findProblems(api: HookApi, entry: Entry): Promise<readonly string[]> {
   try {
     const object = await applyEntry(api, entry, { ...APPLY_QUERY, dryRun: "All" });
     return entry.resource.check?.(object) ?? [];
@@ -134,7 +136,7 @@ function checkPool(object: Json): readonly string[] {
   return problems.filter(({ reason }) => isFatal(reason)).map(({ message }) => message);
 }
 
-function applyEntry(api: KubeApi, entry: Entry, query: Readonly<Record<string, string>>): Promise<Json> {
+function applyEntry(api: HookApi, entry: Entry, query: Readonly<Record<string, string>>): Promise<Json> {
   const { resource, name, spec } = entry;
   const metadata = { name, annotations: { [resource.annotation]: name } };
   const object = { apiVersion: API_VERSION, kind: resource.kind, metadata, spec };
