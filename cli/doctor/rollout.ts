@@ -1,6 +1,7 @@
 /** Finds out why Berth's pods do not start, which is what stalls a rolling update. */
 
 import { asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import type { ObjectMeta } from "../../lib/model/meta.ts";
 import { formatList } from "../output/text.ts";
 import type { Finding } from "./finding.ts";
 
@@ -31,13 +32,20 @@ export function checkRollouts({ daemonSets, deployments, pods, warnings }: Workl
         : "";
       problems.push(`${kind}/${meta.name} cannot create a pod: ${creationError}${remedy}`);
     }
-    const undo = `. To undo the update: kubectl -n ${meta.namespace} rollout undo ${kind}/${meta.name}`;
+    const undo = `. To undo the update: ${undoCommand(kind, meta)}`;
     return problems.map((problem) => ({ isGood: false, message: isUpdating(workload) ? problem + undo : problem }));
   };
   return [
     ...daemonSets.flatMap((daemonSet) => check("daemonset", daemonSet)),
     ...deployments.flatMap((deployment) => check("deployment", deployment)),
   ];
+}
+
+/** `rollout undo` makes kubectl the manager of the fields that it restores, so Helm 4's next upgrade would conflict. */
+function undoCommand(kind: string, { name, namespace, annotations }: ObjectMeta): string {
+  const release = oneLine(annotations["meta.helm.sh/release-name"]);
+  if (release === "") return `kubectl -n ${namespace} rollout undo ${kind}/${name}`;
+  return `helm rollback ${release} -n ${oneLine(annotations["meta.helm.sh/release-namespace"])}`;
 }
 
 /** Whether pods of an earlier revision are left. DaemonSets and Deployments name their counters differently. */

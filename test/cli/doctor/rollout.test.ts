@@ -60,6 +60,16 @@ test("pods with the same cause share a line", async () => {
   ]);
 });
 
+test("suggests helm rollback for a Helm release", async () => {
+  const annotations = { "meta.helm.sh/release-name": "lb", "meta.helm.sh/release-namespace": "default" };
+  const daemonsets = [
+    { metadata: { ...metadata("berth-speaker"), annotations }, status: { currentNumberScheduled: 3 } },
+  ];
+  expect(await faults({ daemonsets, pods: [pod({})], events: [warning("new", "failed")] })).toEqual([
+    "Pod new on node n1 is not ready: failed. To undo the update: helm rollback lb -n default",
+  ]);
+});
+
 test("does not suggest an undo when no update is in progress", async () => {
   const lists = { daemonsets: [daemonSet(3)], pods: [pod({})], events: [warning("new", "failed")] };
   expect(await faults(lists)).toEqual(["Pod new on node n1 is not ready: failed"]);
