@@ -72,6 +72,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   lab: 90,
   "lan-rollback": 170,
   "layer2-group": 150,
+  "lease-seconds": 180,
   "mark-pods": 100,
   "address-retention": 120,
   nodes: 90,
