@@ -64,6 +64,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "helm-bgp": 170,
   "helm-dead-node": 300,
   "helm-install": 460,
+  "helm-policy": 200,
   "helm-rollback": 95,
   "helm-upgrade": 550,
   "helm-values": 65,

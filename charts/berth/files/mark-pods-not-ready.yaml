@@ -3,7 +3,8 @@
 # feature off. Neither needs a restart. With Helm, set controller.markPodsNotReady instead.
 #
 # RBAC cannot grant less than a pod's whole status, which includes its IPs and even lets the writer change its labels.
-# The policy narrows that to the Ready condition, so it comes before the permission.
+# The policy narrows that to the Ready condition, so it comes before the permission. kubectl continues after an error,
+# so delete this file's objects if the policy fails.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
