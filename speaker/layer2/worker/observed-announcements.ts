@@ -6,8 +6,11 @@ import type { Counters } from "../responder/counters.ts";
 import type { Announcement } from "./messages.ts";
 import { OTHER_ADDRESS_REPORT_LIMITS, ReportLimiter } from "./report-limiter.ts";
 
-/** A repeated announcement from the same MAC within this time is not reported again. */
-const DEDUPLICATE_MS = 1_000;
+/**
+ * A repeated announcement from the same MAC within this time is not reported again. A node that has lost an address can
+ * take it back after `TIMES.newRecordGraceMs` on its own clock. That is no repeat, so this must be shorter.
+ */
+const DEDUPLICATE_MS = 900;
 /**
  * A segment with more announced addresses than this in a second is under attack. The memory of earlier reports is then
  * cleared, so repeats are reported too, up to the rate limit.

@@ -166,7 +166,7 @@ test("reports one announcement per MAC a second, and limits forged ones", () => 
   const announcements = new ObservedAnnouncements(counters);
   const add = (address: string, mac: string, now: number) =>
     announcements.add({ address, interface: "eth0", mac }, mac.startsWith("02:00:"), now);
-  for (const now of [0, 500, 999, 1000]) add(A, "02:00:00:00:00:0a", now);
+  for (const now of [0, 500, 899, 900]) add(A, "02:00:00:00:00:0a", now);
   expect(announcements.take()).toHaveLength(2);
   for (let i = 0; i < 100_000; i++) add(`10.1.0.${i % 250}`, `02:01:00:00:00:${i}`, 5000);
   expect(announcements.take()).toHaveLength(2000);
