@@ -113,7 +113,7 @@ function applyVirtualIP(context: ElectionContext, vip: VirtualIP, source: Addres
   // If a read shows the same failed process under another epoch, the watch had missed that record, as it does after an
   // etcd restore. The take-over then continues: clients already use this node, and the holder may never learn of that.
   const isSameHolder =
-    source === "response" && vip.holder?.node === previous?.node && vip.holder?.instance === previous?.instance;
+    source === "response" && vip.holder?.mac === previous?.mac && vip.holder?.instance === previous?.instance;
   state.unrecorded = isSameHolder && state.unrecorded ? { ...state.unrecorded, epoch: epochOf(vip) } : undefined;
   state.preferredCandidates = [];
   state.fault = undefined;
