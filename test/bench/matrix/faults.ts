@@ -98,9 +98,18 @@ export async function killNode(fixture: MatrixFixture): Promise<InjectedFault> {
 }
 
 /** Ends a long loss of the API server. The next run must not measure a kube-proxy that is still out of date. */
-async function reconnectNodes({ berth }: MatrixFixture): Promise<void> {
+export async function reconnectNodes({ berth }: MatrixFixture): Promise<void> {
   await berth.lab.heal();
   await untilNodeWatchesResume(berth);
+}
+
+/** The new holders learn at their next Lease renewal that they can write. */
+export function untilRecordsLeaveVictim(fixture: MatrixFixture): Promise<void> {
+  const recorded = async () => !(await fixture.holders()).includes(VICTIM);
+  return fixture.berth.lab.waitUntil("the holder records of the addresses taken over in the meantime", recorded, {
+    timeoutMs: 20_000,
+    everyMs: 200,
+  });
 }
 
 export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<InjectedFault> {
@@ -109,12 +118,7 @@ export async function stopApiAndFailOver(fixture: MatrixFixture): Promise<Inject
   await lab.pullCable(VICTIM);
   await sleep(60_000);
   await lab.startControlPlane();
-  // The new holders learn at their next Lease renewal that they can write.
-  const recorded = async () => !(await fixture.holders()).includes(VICTIM);
-  await lab.waitUntil("the holder records of the addresses taken over in the meantime", recorded, {
-    timeoutMs: 20_000,
-    everyMs: 200,
-  });
+  await untilRecordsLeaveVictim(fixture);
   return { undo: () => reconnectNodes(fixture) };
 }
 

@@ -19,6 +19,8 @@ export interface Observations {
   readonly replyGapMs?: number;
   /** How many addresses another node took over although the victim's speaker was back within two seconds. */
   readonly needlessTakeovers?: number;
+  /** The longest time without a reply for an address after the second node failed, in milliseconds. */
+  readonly secondFailoverMs?: number;
   /** With markPodsNotReady, how often the controller marked a pod. */
   readonly marks?: number;
 }

@@ -7,6 +7,7 @@ import * as faults from "./faults.ts";
 import { type MatrixFixture, VICTIM } from "./fixture.ts";
 import { claimFromForeignHost } from "./foreign.ts";
 import type { Guarantees } from "./guarantees.ts";
+import { failTwiceWithFullEtcd, failTwiceWithoutApi } from "./second-failover.ts";
 
 /** The row that has its own setup (mass.ts). */
 export const MASS = "mass-500";
@@ -44,6 +45,15 @@ const untouched: Guarantees = {
 };
 const undisturbed: Guarantees = { moved: "none", within: { verdicts: none } };
 const localOnly: Guarantees = { moved: "local", within: { lost: none } };
+/**
+ * No record names the first successor, so the last node trusts it for five seconds after its last reply. The clients'
+ * outage has no limit, because the successor also runs one of their pods.
+ */
+const takenOverTwice: Guarantees = {
+  moved: "all",
+  within: { secondFailoverMs: [0, 8_000] },
+  goal: { secondFailoverMs: [0, 6_000] },
+};
 
 /** Rows whose fault is a single command. */
 const sudden: readonly Row[] = [
@@ -136,6 +146,8 @@ export const rows: readonly Row[] = [
   },
   // test/sim/random/stalls.ts simulates this row on overloaded nodes.
   { name: "api-down", runs: 5, guarantees: takenOver, disconnects: true, inject: faults.stopApiAndFailOver },
+  { name: "api-down-twice", runs: 5, guarantees: takenOverTwice, disconnects: true, inject: failTwiceWithoutApi },
+  { name: "etcd-full", runs: 5, guarantees: takenOverTwice, disconnects: true, inject: failTwiceWithFullEtcd },
   { name: "api-slow", runs: 20, guarantees: takenOver, disconnects: true, inject: faults.slowDownApi },
   {
     name: "api-cut",
