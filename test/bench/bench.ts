@@ -3,8 +3,8 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `dead-node/`, `connections/`, `lan/`, BGP and `versus/` figures
- * have their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
+ * which is started and stopped for them, except that the `dead-node/`, `connections/`, `lan/`, `flash`, BGP and `versus/`
+ * figures have their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
  */
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { apiServerDeathNames, measureApiServerDeath } from "./api-server-death.ts";
@@ -15,6 +15,7 @@ import { connectionsNames, measureConnections } from "./connections/measure.ts";
 import { deadNodeNames, measureDeadNodeRows } from "./dead-node/measure.ts";
 import { type Figure, formatFigure, namesFor, printFigures } from "./figures.ts";
 import { inNewLab } from "./fixture.ts";
+import { FLASH, measureFlash } from "./flash/measure.ts";
 import { lanNames, measureLan } from "./lan.ts";
 import { failoverFigures } from "./matrix/measure.ts";
 import { memoryFigures } from "./memory.ts";
@@ -52,6 +53,7 @@ const allNames: readonly string[] = [
   ...apiServerDeathNames,
   ...connectionsNames,
   ...lanNames,
+  FLASH,
   ...bgpNames,
   ...versusNames,
 ];
@@ -80,6 +82,7 @@ async function main(only: string): Promise<void> {
   await measureApiServerDeath(chosen);
   await measureConnections(chosen);
   await measureLan(chosen);
+  if (chosen.has(FLASH)) await measureFlash();
   await measureBgp(chosen);
   await measureVersus(chosen);
 }

@@ -20,6 +20,11 @@ export function cpuSeconds(pid: number): number {
   return ((user ?? 0) + (system ?? 0)) / TICKS_PER_S;
 }
 
+/** Returns the bytes that a process has caused to be written to storage; see proc_pid_io(5). */
+export function bytesWritten(pid: number): number {
+  return Number(/^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+}
+
 function mebibytes(rollup: string, field: string): number {
   const kibibytes = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(rollup)?.[1];
   if (kibibytes === undefined) throw new Error(`smaps_rollup has no field ${field}`);

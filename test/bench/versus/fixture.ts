@@ -7,7 +7,6 @@ import type { ApiClient } from "../api-client.ts";
 import { cpuSeconds } from "../processes.ts";
 import type { Product } from "../products.ts";
 import { type PoolSpec, podsOf } from "../products.ts";
-import type { Figures } from "./table.ts";
 
 /** The Deployment that all Services select. It has a pod on every node. */
 export const BACKEND = "web";
@@ -52,7 +51,7 @@ export class VersusFixture {
   }
 
   /** Runs `measure` with the address of one Service that clients can reach. */
-  async withService(options: ServiceOptions, measure: (address: string) => Promise<Figures>): Promise<Figures> {
+  async withService<T>(options: ServiceOptions, measure: (address: string) => Promise<T>): Promise<T> {
     await this.createService(BACKEND, options);
     const address = await this.berth.address(BACKEND);
     await this.berth.waitUntilReachable("c1", target(address));

@@ -18,26 +18,26 @@ import type { VersusFixture } from "./fixture.ts";
 import type { Figures } from "./table.ts";
 
 /** V8 runs two full garbage collections about 35 s after a process starts, which are no part of its idle cost. */
-const SETTLE_MS = 60_000;
+export const SETTLE_MS = 60_000;
 /** CPU time is counted in ticks of 10 ms, so the resolution is a quarter of a millicore. */
 const WINDOW_MS = 40_000;
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 
-async function millicoresOf(pids: readonly number[]): Promise<readonly number[]> {
+export async function millicoresOf(pids: readonly number[], windowMs = WINDOW_MS): Promise<readonly number[]> {
   const startedAt = performance.now();
   const before = pids.map(cpuSeconds);
-  await sleep(WINDOW_MS);
+  await sleep(windowMs);
   const seconds = (performance.now() - startedAt) / 1_000;
   return pids.map((pid, index) => ((cpuSeconds(pid) - (before[index] ?? Number.NaN)) / seconds) * 1_000);
 }
 
 /** Counts the watch events for the Leases in the product's namespace. */
-async function leaseWritesPerDay({ lab, product }: VersusFixture): Promise<number> {
+export async function leaseWritesPerDay({ lab, product }: VersusFixture, windowMs = WINDOW_MS): Promise<number> {
   let output = "";
   const command = [lab.kubectlPath, "-n", product.namespace, "get", "leases", "--watch-only", "-o", "name"];
   const watch = new Spawned(command, (chunk) => (output += chunk));
-  await sleep(WINDOW_MS).finally(() => watch.stop());
-  return Math.round(((output.split("\n").length - 1) * DAY_MS) / WINDOW_MS);
+  await sleep(windowMs).finally(() => watch.stop());
+  return Math.round(((output.split("\n").length - 1) * DAY_MS) / windowMs);
 }
 
 /** Each process is one sample. Berth has two controller replicas and MetalLB one, so their values are added up. */
