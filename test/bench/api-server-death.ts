@@ -1,6 +1,6 @@
 /**
- * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept writes
- * until a new Service, created at that moment, has its address. In `leader-survives`, Berth's active controller runs on another node. In
+ * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept a new
+ * Service until it has its address. The Service is sent as soon as any write succeeds. In `leader-survives`, Berth's active controller runs on another node. In
  * `leader-dies`, it runs on the dead one.
  *
  * The controllers are replaced before each run, so that their connections are spread over all three servers again.
@@ -8,6 +8,7 @@
 import { createKubeApi } from "../../lib/kube/client.ts";
 import { loadKubeConfig } from "../../lib/kube/kubeconfig.ts";
 import type { Json } from "../../lib/model/decode.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { pool, service } from "../e2e/manifests.ts";
 import { findEtcdLeader } from "./dead-node/outage.ts";
@@ -20,8 +21,8 @@ export const apiServerDeathNames: readonly string[] = Object.keys(GOALS_MS);
 const DEFAULT_NAMESPACE = "/api/v1/namespaces/default";
 const WAIT = { timeoutMs: 90_000, everyMs: 50 };
 
-/** Tries a small write every 200 ms. Creates the Service once one succeeds, and resolves with the time of that success. */
-async function createWhenPossible({ lab }: Berth, name: string): Promise<number> {
+/** Tries a small write every 200 ms. Creates the Service once one succeeds, and resolves with both times. */
+async function createWhenPossible({ lab }: Berth, name: string): Promise<{ writtenMs: number; createdMs: number }> {
   const api = createKubeApi({ config: loadKubeConfig(lab.kubeconfigPath), userAgent: "bench" });
   const accepted = Promise.withResolvers<number>();
   const tryWrite = (): void => {
@@ -33,12 +34,19 @@ async function createWhenPossible({ lab }: Berth, name: string): Promise<number>
   const retries = setInterval(tryWrite, 200);
   const deadline = setTimeout(() => accepted.reject(new Error("the API servers accept no writes")), WAIT.timeoutMs);
   tryWrite();
-  const acceptedMs = await accepted.promise.finally(() => {
+  const writtenMs = await accepted.promise.finally(() => {
     clearInterval(retries);
     clearTimeout(deadline);
   });
-  await api.create(`${DEFAULT_NAMESPACE}/services`, service(name) as Json).finally(() => api.closeConnections());
-  return acceptedMs;
+  const create = () =>
+    api.create(`${DEFAULT_NAMESPACE}/services`, service(name) as Json, { timeoutMs: 3_000 }).catch((thrown) => {
+      const { code, message } = BerthError.from(thrown);
+      console.error(`bench: ${name}: ${message}`);
+      return code === "conflict" ? null : undefined;
+    });
+  await lab.waitUntil("the Service to be created", async () => (await create()) !== undefined, WAIT);
+  api.closeConnections();
+  return { writtenMs, createdMs: performance.now() };
 }
 
 async function untilAllServersServe({ lab }: Berth): Promise<void> {
@@ -65,11 +73,12 @@ async function measureRun(berth: Berth, run: number, leaderDies: boolean): Promi
   await lab.pullCable(victim);
   const pulledMs = performance.now();
   try {
-    const acceptedMs = await createWhenPossible(berth, name);
+    const { writtenMs, createdMs } = await createWhenPossible(berth, name);
     await lab.waitUntil("an address", async () => (await berth.ingress(name)).length > 0, WAIT);
-    const waitedMs = performance.now() - acceptedMs;
-    const [accepted, waited] = [acceptedMs - pulledMs, waitedMs].map(Math.round);
-    console.error(`bench: ${name}: etcd's ${etcdRole} died, accepted after ${accepted} ms, waited ${waited} ms`);
+    const waitedMs = performance.now() - createdMs;
+    const [written, created, waited] = [writtenMs - pulledMs, createdMs - pulledMs, waitedMs].map(Math.round);
+    const times = `first write after ${written} ms, Service after ${created} ms, waited ${waited} ms`;
+    console.error(`bench: ${name}: etcd's ${etcdRole} died, ${times}`);
     return waitedMs;
   } finally {
     await lab.plugCable(victim);
