@@ -1,7 +1,7 @@
 /**
  * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept a new
  * Service until it has its address. The Service is sent as soon as any write succeeds. In `leader-survives`, Berth's active controller runs on another node. In
- * `leader-dies`, it runs on the dead one.
+ * `leader-dies`, it runs on the dead one. In six of ten runs, so does etcd's leader.
  *
  * The controllers are replaced before each run, so that their connections are spread over all three servers again.
  */
@@ -11,6 +11,7 @@ import type { Json } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { pool, service } from "../e2e/manifests.ts";
+import { moveEtcdLeader } from "../lab/cluster/etcd-alarm.ts";
 import { findEtcdLeader } from "./dead-node/outage.ts";
 import { formatFigure, runs } from "./figures.ts";
 import { inSharedLab } from "./fixture.ts";
@@ -68,7 +69,9 @@ async function measureRun(berth: Berth, run: number, leaderDies: boolean): Promi
   const [active] = await berth.controllerNodes();
   const others = lab.servers.map(({ name }) => name).filter((name) => name !== active);
   const victim = leaderDies ? active : (others[run % 2] ?? "");
-  const etcdRole = (await findEtcdLeader(lab)) === victim ? "leader" : "follower";
+  const etcdRole = run % 4 < 2 ? "leader" : "follower";
+  const survivor = lab.servers.find(({ name }) => name !== victim)?.name ?? "";
+  await moveEtcdLeader(lab.host(await findEtcdLeader(lab)), lab.host(etcdRole === "leader" ? victim : survivor));
   const name = `new-${leaderDies ? "dies" : "survives"}-${run}`;
   await lab.pullCable(victim);
   const pulledMs = performance.now();
