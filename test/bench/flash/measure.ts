@@ -21,6 +21,8 @@ const DEFAULT_SECONDS = 10;
 const SLOW_SECONDS = 40;
 /** Leaves out the addresses of the dead-node fixture's pool. */
 const POOL = { name: "default", addresses: ["10.99.0.160-10.99.0.239"] };
+/** No pod resolves a name, but without a name server the kubelets keep writing MissingClusterDNS events. */
+const CLUSTER_DNS = ["10.96.0.10"];
 /** Lets Kubernetes finish the writes of its start-up. */
 const START_UP_MS = 20_000;
 
@@ -53,7 +55,7 @@ async function measureInLab(fixture: VersusFixture): Promise<void> {
 }
 
 export async function measureFlash(): Promise<void> {
-  const lab = await startLab({ datastore: "kine" });
+  const lab = await startLab({ datastore: "kine", clusterDns: CLUSTER_DNS });
   const fixture = new VersusFixture(new Berth(lab), berthProduct, new ApiClient(lab.kubeconfigPath, 1));
   await measureInLab(fixture).finally(() => lab.stop());
 }
