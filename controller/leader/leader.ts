@@ -65,7 +65,7 @@ export interface LeaderState {
   readonly isLeaseSuspect: boolean;
   /** The end of this process's leadership, or undefined if it is not the leader. */
   readonly leadsUntilMs: number | undefined;
-  /** The last request was refused, so the Lease must be read before the next write. */
+  /** The last request was refused or a read failed, so the Lease must be read before the next write. */
   readonly mustRead: boolean;
   /** The sequence number of the last request, used to match responses to requests. */
   readonly request: number;
@@ -285,7 +285,8 @@ function onFailed(
   retryAfterMs = 0,
 ): LeaderStep {
   const effects: LeaderEffect[] = [{ type: event }];
-  const base: LeaderState = { ...state, inFlight: undefined };
+  // The read is repeated even if the Lease seems to have expired. A takeover from an old copy would probably be refused.
+  const base: LeaderState = { ...state, inFlight: undefined, mustRead: state.inFlight?.call.type === "read" };
   if (state.inFlight?.call.type === "release") return finish(base, effects);
   const draw = drawRandom(state.random);
   const dueMs = now + Math.max(addJitter(RETRY_MS, JITTER, draw.value), retryAfterMs);

@@ -149,6 +149,19 @@ describe("leader election loop", () => {
     });
   });
 
+  test("a standby reads the Lease after an outage, because a takeover from its old copy would be refused", async () => {
+    setUp();
+    await api.last.answer(lease("berth-controller", "5", "other/1"));
+    for (let elapsedMs = 0; elapsedMs < 12_000; elapsedMs += 2_400) {
+      await time.advance(2_400);
+      expect(api.last.verb).toBe("get");
+      await api.last.refuse(new KubeError("api-timeout", "slow"));
+    }
+    await time.advance(400);
+    await api.last.answer(lease("berth-controller", "5", "other/1"));
+    expect(api.last.verb).toBe("patch");
+  });
+
   test("ends immediately when stopped before it starts", async () => {
     const idle = new Leader({
       api,
