@@ -11,7 +11,7 @@ import type { Json } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { type Berth, berthNamespace } from "../e2e/berth.ts";
 import { pool, service } from "../e2e/manifests.ts";
-import { moveEtcdLeader } from "../lab/cluster/etcd-alarm.ts";
+import { moveEtcdLeader } from "../lab/cluster/etcd.ts";
 import { findEtcdLeader } from "./dead-node/outage.ts";
 import { formatFigure, runs } from "./figures.ts";
 import { inSharedLab } from "./fixture.ts";

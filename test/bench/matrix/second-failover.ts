@@ -1,7 +1,7 @@
 /** Two nodes fail in turn while no speaker can write a holder record. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { announcingNode } from "../../e2e/move.ts";
-import { setEtcdFull } from "../../lab/cluster/etcd-alarm.ts";
+import { setEtcdFull } from "../../lab/cluster/etcd.ts";
 import { longestReplyGapMs } from "./claims.ts";
 import { type InjectedFault, reconnectNodes, untilRecordsLeaveVictim } from "./faults.ts";
 import { type MatrixFixture, VICTIM } from "./fixture.ts";
