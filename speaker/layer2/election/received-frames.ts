@@ -177,7 +177,10 @@ export function onPeerReturned(context: ElectionContext): void {
  * A peer announced the address while this process was stalled, so the frame worker withdrew the address by itself. This
  * node reads the record to learn whether it is still the holder.
  */
-export function onDroppedByWorker(context: ElectionContext): void {
+export function onDroppedByWorker(context: ElectionContext, mac: string): void {
+  // The rate limit on reports may have hidden this peer behind an earlier one.
+  const node = context.view.macOwners.get(mac);
+  if (node !== undefined) context.state.lastAnnouncer = { node, atMs: context.now };
   if (context.state.announcing === undefined) return;
   stopAnnouncing(context, "peer-announced-in-gap");
   requestRead(context, "after-withdrawal");

@@ -114,7 +114,7 @@ function applyInput(context: ElectionContext, input: Input): void {
       onFrameReceived(context, input.mac, input.kind);
       return;
     case "lost":
-      onDroppedByWorker(context);
+      onDroppedByWorker(context, input.mac);
       return;
     case "peer-returned":
       onPeerReturned(context);
