@@ -3,7 +3,7 @@
  * some of its requests.
  */
 import type { KubeApi } from "../../lib/kube/api.ts";
-import { isTransient, KubeError } from "../../lib/kube/errors.ts";
+import { isTransient, retryAfterMsOf } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
@@ -29,7 +29,7 @@ export function withRetries(api: HookApi, { clock, sleep, printLine }: RetryDeps
         return await send();
       } catch (thrown) {
         const error = BerthError.from(thrown);
-        const delayMs = Math.max(RETRY_DELAY_MS, error instanceof KubeError ? (error.retryAfterMs ?? 0) : 0);
+        const delayMs = Math.max(RETRY_DELAY_MS, retryAfterMsOf(error) ?? 0);
         if (!isRetryable(error) || clock.monotonicMs() + delayMs > deadlineMs) throw thrown;
         printLine(`A request to the API server failed, retrying: ${error.message}`);
         await sleep(delayMs);

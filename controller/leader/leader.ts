@@ -165,21 +165,19 @@ export function stepLeader(state: LeaderState, input: LeaderInput, now: number):
 }
 
 function handle(state: LeaderState, input: LeaderInput, now: number): LeaderStep {
+  // The outcome of a request that was given up is ignored.
+  if ("request" in input && input.request !== state.inFlight?.request) return sendIfDue(state, [], now);
   switch (input.type) {
     case "start":
       return sendIfDue({ ...state, started: true, dueMs: now }, [], now);
     case "answered":
-      return state.inFlight?.request === input.request
-        ? onAnswered(state, input.lease, now)
-        : sendIfDue(state, [], now);
+      return onAnswered(state, input.lease, now);
     case "refused":
-      if (state.inFlight?.request !== input.request) return sendIfDue(state, [], now);
       return onRefused(state, input.retryAfterMs, now);
     case "unavailable":
-      if (state.inFlight?.request !== input.request) return sendIfDue(state, [], now);
       return onFailed(state, now, "api-unavailable", input.retryAfterMs);
     case "failed":
-      return state.inFlight?.request === input.request ? onFailed(state, now) : sendIfDue(state, [], now);
+      return onFailed(state, now);
     case "stop": {
       const stopped = loseLeadership(state, "stopped");
       return sendIfDue({ ...stopped.state, stopping: "requested", dueMs: now }, stopped.effects, now);

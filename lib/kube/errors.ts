@@ -79,6 +79,11 @@ export function isTransient(error: BerthError): boolean {
   return isNoResponse(error) || error.code === "api-unavailable";
 }
 
+/** How long the server asked the client to wait, if it did. */
+export function retryAfterMsOf(error: BerthError): number | undefined {
+  return error instanceof KubeError ? error.retryAfterMs : undefined;
+}
+
 /** The API server reports these faults of the request as a 500: an unknown or mistyped field, and an oversized object. */
 const REFUSAL_AS_500 = /failed to create typed patch object|request is too large/;
 

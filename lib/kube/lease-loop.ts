@@ -8,7 +8,7 @@ import type { Logger } from "../runtime/log.ts";
 import { type Scheduler, systemScheduler, WakeTimer } from "../runtime/scheduler.ts";
 import { SerialQueue } from "../runtime/serial-queue.ts";
 import type { KubeApi } from "./api.ts";
-import { isNoResponse, KubeError } from "./errors.ts";
+import { isNoResponse, retryAfterMsOf } from "./errors.ts";
 
 /**
  * When a Lease request gets no response, the other API connections may be stuck too, and are closed. If another one got
@@ -135,7 +135,7 @@ export class LeaseLoop<State, Input, Call extends Tagged, Event extends Tagged, 
 
 export function outcomeOfError(request: number, error: BerthError): RequestOutcome<never> {
   if (isNoResponse(error)) return { type: "failed", request };
-  const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
+  const retryAfterMs = retryAfterMsOf(error);
   return { type: error.code === "api-unavailable" ? "unavailable" : "refused", request, retryAfterMs };
 }
 

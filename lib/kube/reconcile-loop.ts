@@ -7,7 +7,7 @@ import type { Logger } from "../runtime/log.ts";
 import { counter, gauge, histogram } from "../runtime/metrics.ts";
 import type { Random } from "../runtime/random.ts";
 import { type Scheduler, systemScheduler, WakeTimer } from "../runtime/scheduler.ts";
-import { KubeError } from "./errors.ts";
+import { retryAfterMsOf } from "./errors.ts";
 import { WorkQueue } from "./workqueue.ts";
 
 /** The result of reconciling one key. */
@@ -164,7 +164,7 @@ class ReconcileLoop implements Loop {
         return;
       case "retry": {
         const { error } = outcome;
-        const minDelayMs = error instanceof KubeError ? (error.retryAfterMs ?? 0) : 0;
+        const minDelayMs = retryAfterMsOf(error) ?? 0;
         const delayMs = this.#queue.retry(key, this.#now(), this.#options.random(), minDelayMs);
         // Conflicts are normal when two writers update the same object.
         const level = error.code === "conflict" ? "debug" : "warn";

@@ -1,7 +1,7 @@
 /** The state, inputs and effects of the list-and-watch state machine in reflector.ts. */
 import type { Json } from "../model/decode.ts";
 import type { BerthError } from "../runtime/errors.ts";
-import { isNoResponse, KubeError } from "./errors.ts";
+import { isNoResponse, KubeError, retryAfterMsOf } from "./errors.ts";
 
 export type ReflectorPhase =
   | { readonly type: "stopped" }
@@ -169,7 +169,7 @@ export interface ReflectorStep {
 
 /** Classifies a client error for the reflector. */
 export function classifyFailure(error: BerthError): ReflectorFailure {
-  const retryAfterMs = error instanceof KubeError ? error.retryAfterMs : undefined;
+  const retryAfterMs = retryAfterMsOf(error);
   const status = error instanceof KubeError ? error.status : undefined;
   const reason = error instanceof KubeError ? error.reason : "";
   if (error.code === "gone" || reason === "Expired") return { kind: "expired", retryAfterMs };

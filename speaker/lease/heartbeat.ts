@@ -94,23 +94,21 @@ export function initialHeartbeat(
 }
 
 export function stepHeartbeat(state: HeartbeatState, input: HeartbeatInput, now: number): HeartbeatStep {
+  // The outcome of a request that was given up is ignored.
+  if ("request" in input && input.request !== state.inFlight?.request) return sendDueCall(state, [], now);
   switch (input.type) {
     case "start":
       return sendDueCall({ ...state, started: true, dueMs: now }, [], now);
     case "observed":
       return onObserved(state, input.lease, now);
     case "answered":
-      return state.inFlight?.request === input.request ? onAnswered(state, input, now) : sendDueCall(state, [], now);
+      return onAnswered(state, input, now);
     case "refused":
-      return state.inFlight?.request === input.request
-        ? onRefused(state, input.retryAfterMs, now)
-        : sendDueCall(state, [], now);
+      return onRefused(state, input.retryAfterMs, now);
     case "unavailable":
-      return state.inFlight?.request === input.request
-        ? onFailed(state, now, "api-unavailable", input.retryAfterMs)
-        : sendDueCall(state, [], now);
+      return onFailed(state, now, "api-unavailable", input.retryAfterMs);
     case "failed":
-      return state.inFlight?.request === input.request ? onFailed(state, now) : sendDueCall(state, [], now);
+      return onFailed(state, now);
     case "node-info":
       return onNodeInfo(state, input.nodeInfo, now);
     case "shutdown":
