@@ -1,7 +1,8 @@
 /**
  * `api-server-death/…`: one of three servers loses its cable. Measures the time from when the others accept a new
- * Service until it has its address. The Service is sent as soon as any write succeeds. In `leader-survives`, Berth's active controller runs on another node. In
- * `leader-dies`, it runs on the dead one. In six of ten runs, so does etcd's leader.
+ * Service until it has its address. The Service is sent as soon as any write succeeds. In `leader-survives`, Berth's
+ * active controller runs on another node. In `leader-dies`, it runs on the dead one.
+ * In six of each row's ten runs, the dead server is etcd's leader.
  *
  * The controllers are replaced before each run, so that their connections are spread over all three servers again.
  */
