@@ -1,11 +1,6 @@
 /** Tests importing Kustomize directories. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { importFrom } from "../../../cli/import/import.ts";
-import { formatNote } from "../../../cli/import/input/report.ts";
-import { readFiles } from "../../../cli/import/read.ts";
+import { importTree } from "./import-tree.ts";
 import { daemonSet, joinDocuments, object } from "./objects.ts";
 import { runImport } from "./run-import.ts";
 
@@ -16,29 +11,6 @@ const PEER = metallb("BGPPeer", "gateway", { myASN: 65001, peerASN: 65002, peerA
 const PEER_PATCH = { target: { kind: "BGPPeer" }, patch: "- { op: replace, path: /spec/peerASN, value: 65003 }" };
 const COMMAND = "`kubectl kustomize ./app | kubectl berth import metallb -`";
 const containing = (text: string) => expect.stringContaining(text);
-
-/** Writes the files into a new directory, which the messages call ".", and imports `paths` from it. */
-async function importTree(files: Readonly<Record<string, string | object>>, paths = ["app"], isRecursive = false) {
-  const root = mkdtempSync(join(tmpdir(), "berth-kustomize-"));
-  try {
-    for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, name)), { recursive: true });
-      writeFileSync(join(root, name), typeof content === "string" ? content : JSON.stringify(content));
-    }
-    const sources = await readFiles(
-      paths.map((path) => join(root, path)),
-      isRecursive,
-    );
-    const { objects, notes, problems } = importFrom("metallb", sources);
-    return {
-      names: objects.map(({ metadata }) => metadata.name),
-      notes: notes.map((note) => formatNote(note).replaceAll(root, ".")),
-      problems: problems.map(({ text }) => text.replaceAll(root, ".")),
-    };
-  } finally {
-    rmSync(root, { recursive: true });
-  }
-}
 
 describe("a file that the Kustomization does not list", () => {
   const files = {
