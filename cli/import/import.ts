@@ -52,6 +52,7 @@ import { findPurelbSpeakers, purelbMatchers, purelbServiceRules, readPurelbPools
 import type { DhcpPlan, ServiceRules } from "./services/migration.ts";
 import { noteRecordedUse, type RecordedUse } from "./services/recorded-use.ts";
 import { migrateServices, parseUniqueServices, type ServicePatch } from "./services/services.ts";
+import { selectEvaluatedServices } from "./services/unevaluated.ts";
 import { formatImportYaml } from "./write.ts";
 
 export type Product = "metallb" | "openelb" | "purelb" | "kube-vip" | "cilium";
@@ -159,7 +160,7 @@ export function importFrom(product: Product, sources: readonly Source[]): Import
   const { matchers, serviceRules, readPools } = importer;
   const report: Report = { notes: [], problems: [] };
   const found = findConfig(product, sources, matchers, report);
-  const services = parseUniqueServices(report, found.services);
+  const services = parseUniqueServices(report, selectEvaluatedServices(report, sources, found, serviceRules));
   const cluster = readClusterFacts(found.clusterObjects, services);
   const speakerNodes = readPlacement(report, importer.findSpeakers?.(found) ?? found.speakers, found);
   const announcement = importer.readAnnouncement?.(found) ?? {};

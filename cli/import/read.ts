@@ -11,7 +11,6 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { listItems } from "../cluster/read.ts";
 import { withProgress } from "../output/progress.ts";
 import type { Product } from "./import.ts";
-import { decodeText } from "./input/encoding.ts";
 import {
   findSpeakerContainer,
   type Source,
@@ -19,7 +18,7 @@ import {
   type SourceKustomization,
   type SourceList,
 } from "./input/find.ts";
-import { KUSTOMIZATION_NAME, MANIFEST_NAME, parseKustomization } from "./input/kustomize.ts";
+import { KUSTOMIZATION_NAME, MANIFEST_NAME, parseKustomization, readChangeFile } from "./input/kustomize.ts";
 import { MAX_INPUT_BYTES, TOO_LARGE } from "./input/limits.ts";
 import { metallbMatchers } from "./products/metallb.ts";
 
@@ -85,7 +84,7 @@ export const PRODUCTS = Object.keys(CONFIG_RESOURCES) as readonly Product[];
 
 const CHUNK_BYTES = 1024 * 1024;
 const NOT_LOCAL =
-  "is not a local file or a Kustomize directory, and was not read. If it has pools or peers, import the output of `kubectl kustomize`";
+  "is not a local file or a Kustomize directory, and was not read. If it has pools, peers or Services, import the output of `kubectl kustomize`";
 
 /** A file or a skipped subdirectory. `key` is its real path, which identifies it. */
 interface Entry {
@@ -179,7 +178,8 @@ async function readFile(reader: Reader, path: string): Promise<SourceFile> {
       chunks.push(chunk);
     }
   });
-  return { name, content: Buffer.concat(chunks) };
+  const absolute = path === "-" ? undefined : resolve(path).replaceAll(sep, "/");
+  return { name, path: absolute, content: Buffer.concat(chunks) };
 }
 
 /** Reads a file and, if it is a Kustomization, the files that it names. */
@@ -197,7 +197,7 @@ async function loadOnce(reader: Reader, path: string, key: string): Promise<Sour
 
 async function loadKustomization(
   reader: Reader,
-  { name, content }: SourceFile,
+  { name, path = name, content }: SourceFile,
 ): Promise<SourceKustomization | undefined> {
   const parsed = parseKustomization(content);
   if (parsed === undefined) return undefined;
@@ -218,11 +218,13 @@ async function loadKustomization(
   for (const reference of parsed.generatorFiles) resources.push(...[(await load(reference)) ?? []].flat());
   const inherited = resources.flatMap((source) => ("resources" in source && source.isComponent ? source.changes : []));
   const changes = [...parsed.changes, ...new Set(inherited)];
+  for (const reference of parsed.components)
+    if ((await load(reference)) === undefined) changes.push({ field: "components", text: "", value: [] });
   for (const { field, path } of parsed.changeFiles) {
     const file = await load(path);
-    if (file !== undefined && "content" in file) changes.push({ field, text: decodeText(file.content).text });
+    if (file !== undefined && "content" in file) changes.push(readChangeFile(field, file.content));
   }
-  return { name, directory, isComponent: parsed.isComponent, resources, changes };
+  return { name, path, directory, isComponent: parsed.isComponent, resources, changes };
 }
 
 /** Returns the path of a regular file, or that of a directory's Kustomization. */

@@ -17,6 +17,8 @@ import { addNote, addProblem, childLocation, formatShortList, type InputLocation
 
 export interface SourceFile {
   readonly name: string;
+  /** Absolute, with forward slashes. Absent for standard input. */
+  readonly path?: string | undefined;
   /** Raw bytes in any encoding, or text that is already decoded. */
   readonly content: Uint8Array | string;
   /** The user named the file's directory, not the file. Such a file may be empty or unrelated. */
@@ -28,6 +30,7 @@ export interface SourceFile {
 /** A kustomization.yaml with the local files that it names. A source that several of them list is the same object. */
 export interface SourceKustomization {
   readonly name: string;
+  readonly path: string;
   readonly directory: string;
   readonly isComponent: boolean;
   readonly resources: readonly Source[];
@@ -79,6 +82,8 @@ export interface FoundConfig {
   readonly clusterObjects: readonly FoundObject[];
   /** The kinds of all objects in the input, for the error message when no configuration is found. */
   readonly kinds: ReadonlySet<string>;
+  /** The top-level objects and the Services of each file, even if its Kustomization does not list it. */
+  readonly files: ReadonlyMap<Source, Record<"documents" | "services", readonly FoundObject[]>>;
 }
 
 interface Search {
@@ -92,6 +97,7 @@ interface Search {
   readonly speakers: FoundObject[];
   readonly clusterObjects: FoundObject[];
   readonly kinds: Set<string>;
+  readonly files: Map<Source, Record<"documents" | "services", readonly FoundObject[]>>;
   readonly aliasUsage: AliasUsage;
   /** The result of `searchSource` for each source, so that none is searched twice. */
   readonly searched: Map<Source, ReadonlySet<string>>;
@@ -131,7 +137,8 @@ export function findConfig(
 
 function createSearch(product: string, matchers: ProductMatchers, report: Report, aliasUsage: AliasUsage): Search {
   const found = { objects: [], settings: [], services: [], speakers: [], clusterObjects: [], kinds: new Set<string>() };
-  return { ...found, product, matchers, report, aliasUsage, searched: new Map(), patches: [], embeddingDepth: 0 };
+  const state = { files: new Map(), searched: new Map(), patches: [], embeddingDepth: 0 };
+  return { ...found, ...state, product, matchers, report, aliasUsage };
 }
 
 /** Returns the kinds of the objects in which the source has configuration, with "" for settings outside an object. */
@@ -162,7 +169,7 @@ function skipUnlisted(search: Search, at: InputLocation, file: SourceFile): bool
   const { unlistedIn, isFromDirectory = false } = file;
   if (unlistedIn === undefined) return false;
   const trial = createSearch(search.product, search.matchers, { notes: [], problems: [] }, search.aliasUsage);
-  if (collectKinds(trial, () => searchFile(trial, at, file)).size > 0) {
+  if (collectKinds(trial, () => searchFile({ ...trial, files: search.files }, at, file)).size > 0) {
     const text = isFromDirectory
       ? `Skipped, because ${unlistedIn} does not list it. To import it anyway, name it as an argument`
       : `Imported, although ${unlistedIn} does not list it. Check that it is in use`;
@@ -172,7 +179,9 @@ function skipUnlisted(search: Search, at: InputLocation, file: SourceFile): bool
 }
 
 function searchKustomization(search: Search, at: InputLocation, source: SourceKustomization): ReadonlySet<string> {
-  const { directory, resources, changes } = source;
+  const { directory, resources } = source;
+  // No pool or peer depends on its namespace.
+  const changes = source.changes.filter(({ field }) => field !== "namespace");
   const kinds = new Set(resources.flatMap((resource) => [...searchSource(search, resource)]));
   const others = changes.filter((change) => !refuseChange(search, at, change, kinds, directory));
   if (kinds.size > 0 && others.length > 0 && !source.isComponent) noteChanges(search, at, others, directory);
@@ -204,24 +213,32 @@ function renderCommand({ product }: Search, directory: string): string {
   return `kubectl kustomize ${shellQuote(directory)} | kubectl berth import ${product} -`;
 }
 
-function searchFile(search: Search, at: InputLocation, { name, content, isFromDirectory }: SourceFile): void {
+function searchFile(search: Search, at: InputLocation, file: SourceFile): void {
+  const { name, content, isFromDirectory } = file;
   const { report, objects, settings, services, speakers, clusterObjects } = search;
   const countResults = (): number =>
     [objects, settings, services, speakers, clusterObjects, report.problems].reduce(
       (sum, { length }) => sum + length,
       0,
     );
-  const countBefore = countResults();
+  const [countBefore, servicesBefore] = [countResults(), services.length];
   const { text, guessedEncoding } = decodeText(content);
   if (guessedEncoding !== undefined) {
     const note = "The file is not valid UTF-8 and was read as Windows-1252. If names look wrong, save it as UTF-8";
     addNote(report, name, note);
   }
-  const isEmpty = searchDocuments(search, at, text)?.every((value) => value === null);
+  const values = searchDocuments(search, at, text);
+  const documents = (values ?? []).flat().flatMap((value) => listObjects(fields(value)).map((raw) => ({ raw, at })));
+  search.files.set(file, { documents, services: services.slice(servicesBefore) });
   if (isFromDirectory) return;
-  if (isEmpty) addProblem(report, at, "", "the file is empty");
+  if (values?.every((value) => value === null)) addProblem(report, at, "", "the file is empty");
   if (countResults() === countBefore)
     addNote(report, name, "No supported pools, settings or Services found in this file");
+}
+
+function listObjects(raw: JsonObject): readonly JsonObject[] {
+  if (!Array.isArray(raw["items"])) return [raw];
+  return items(itemsWithKind(raw, asText(raw["apiVersion"]), asText(raw["kind"]) ?? "List")).map(fields);
 }
 
 /** Returns the spec of a Pod, or of the pods of a DaemonSet. */
@@ -369,8 +386,8 @@ function isKustomization(raw: JsonObject): boolean {
 function visitKustomization({ patches }: Search, at: InputLocation, raw: JsonObject): void {
   // Flux's other fields, such as healthChecks, name kinds without changing them.
   const isFlux = "spec" in raw;
-  const changes = readChanges(isFlux ? fields(raw["spec"]) : raw).filter(
-    ({ field }) => !isFlux || field.startsWith("patches"),
+  const changes = readChanges(isFlux ? fields(raw["spec"]) : raw).filter(({ field }) =>
+    isFlux ? field.startsWith("patches") : field !== "namespace",
   );
   for (const change of changes) patches.push({ at: isFlux ? childLocation(at, "spec") : at, change });
 }

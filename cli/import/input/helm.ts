@@ -15,7 +15,7 @@ export const INDIRECT_VALUES_PATH =
   /^spec\.(valuesFrom|valuesSecrets|set|chart\.spec\.valuesFiles|sources?(\[\d+\])?\.helm\.(valueFiles|parameters))$/;
 
 /** `raw` is the spec of a HelmRelease or a HelmChart, or the source of an Application. */
-export function installsChart(raw: JsonObject, chart: SpeakerChart | undefined): boolean {
+export function installsChart(raw: JsonObject, chart: Pick<SpeakerChart, "name"> | undefined): boolean {
   if (chart === undefined) return false;
   const names = [raw["chart"], fields(fields(raw["chart"])["spec"])["chart"], fields(raw["chartRef"])["name"]];
   return names.some((name) => chart.name.test(asText(name) ?? ""));

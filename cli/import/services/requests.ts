@@ -28,11 +28,15 @@ export function convertAddressRequest(
 ): AnnotationPatch {
   const { ips } = serviceRules.readRequests(service);
   const parsed = ips ? parseAddresses(ips) : ok([]);
-  if (!parsed.ok)
-    addNote(report, noteSubject, `Keeps its current address, because its address request is invalid: ${parsed.reason}`);
+  const hasNoAddress = keptAddresses.length + lostAddresses.length === 0;
+  if (!parsed.ok) {
+    const text = hasNoAddress
+      ? `Its address request is invalid: ${parsed.reason}. If a tool replaces the value, import from the cluster`
+      : `Keeps its current address, because its address request is invalid: ${parsed.reason}`;
+    addNote(report, noteSubject, text);
+  }
   const listed = parsed.ok ? parsed.value : [];
   const requested = listed.filter((ip) => !isUnspecified(ip));
-  const hasNoAddress = keptAddresses.length + lostAddresses.length === 0;
   // A request for 0.0.0.0 or :: stands for the Service's current addresses.
   const wantsCurrent = serviceRules.clearsStatus || requested.length < listed.length;
   const wanted = hasNoAddress
