@@ -8,7 +8,7 @@
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asObject, asText, fields, items, type Json, type JsonObject, parseMeta } from "../../lib/model/decode.ts";
-import { parseIPPool } from "../../lib/model/ip-pool.ts";
+import { CHART_POOL_ANNOTATION, parseIPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { compilePool, isFatal } from "../ipam/pools/pool-config.ts";
@@ -35,7 +35,7 @@ interface Resource {
 /** BGPPeers come first, so that a new pool finds those that it names. */
 const RESOURCES: readonly Resource[] = [
   { value: "bgp.peers", kind: "BGPPeer", plural: "bgppeers", annotation: "berth.dev/helm-peer" },
-  { value: "pools", kind: "IPPool", plural: "ippools", annotation: "berth.dev/helm-pool", check: checkPool },
+  { value: "pools", kind: "IPPool", plural: "ippools", annotation: CHART_POOL_ANNOTATION, check: checkPool },
 ];
 
 /**

@@ -68,6 +68,9 @@ const DYNAMIC_IPV6_FIELDS = {
 };
 export type DynamicIPv6Spec = field.Values<typeof DYNAMIC_IPV6_FIELDS>;
 
+/** Marks a pool that the Helm chart manages. The value is the pool's name. */
+export const CHART_POOL_ANNOTATION = "berth.dev/helm-pool";
+
 export const DEFAULT_MAX_LEASES = 16;
 
 const DHCP_FIELDS = {
