@@ -25,6 +25,7 @@ import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../cl
 import { USE_BGP_INSTEAD } from "../explain/holder.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
 import { currentWarnings } from "../explain/service.ts";
+import { adviseOnSubnet } from "../explain/wrong-subnet.ts";
 import { formatList } from "../output/text.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
 import { checkClocks } from "./clocks.ts";
@@ -279,18 +280,23 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
         (value) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value }).length === 0,
       ),
     );
-    const isGood = withoutInterface.length === 0;
-    const remedy = `no node has an interface for ${formatList(withoutInterface.map(formatRange))}. Use a range in the nodes' subnet, or set spec.l2.interfaces${bgpHint}`;
-    if (!isGood)
+    const affected = affectedInPool(addresses, name, ["NoInterface", "InterfaceNotFound"]);
+    const failures = [...Map.groupBy(withoutInterface, ({ family }) => family)].map(([family, group]) => {
+      const remedy =
+        l2.interfaces.length === 0
+          ? adviseOnSubnet(snapshot, name, l2, family)
+          : "Set spec.l2.interfaces to an interface that exists on the nodes (list them with: ip -br link)";
       return failure(
-        `IPPool ${name}: ${remedy}`,
-        affectedInPool(addresses, name, ["NoInterface", "InterfaceNotFound"]),
+        `IPPool ${name}: no node has an interface for ${formatList(group.map(formatRange))}. ${remedy}${bgpHint}`,
+        affected.filter(({ address }) => address.includes(":") === (family === 6)),
       );
+    });
+    if (failures.length > 0) return failures;
     if (overlapWarning !== undefined) return overlapWarning;
     const note =
       l2.interfaces.length === 0
         ? `all ${isPrefixMissing ? "static " : ""}ranges are on the nodes' network`
         : "a node has an interface that matches spec.l2.interfaces";
-    return { isGood, message: `IPPool ${name}: ${note}` };
+    return { isGood: true, message: `IPPool ${name}: ${note}` };
   });
 }

@@ -19,6 +19,7 @@ import { formatList } from "../output/text.ts";
 import { ALLOCATE_ONLY } from "./bgp.ts";
 import type { Link } from "./explanation.ts";
 import type { EntryPoint, NodeAddress } from "./next-steps.ts";
+import { describeWrongSubnet } from "./wrong-subnet.ts";
 
 export const KUBE_PROXY_NOT_READY =
   "kube-proxy is not ready (to check it, run on the node: curl http://127.0.0.1:10256/healthz)";
@@ -52,11 +53,15 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
     }),
   ];
   const link = { what: vip.address, ...(holder === undefined ? {} : { since: holder.since }) };
-  const problems = vip.conditions.filter(isProblemCondition).map((condition) => condition.message);
+  const wrongSubnet = excludedByReason.has("no-interface") ? describeWrongSubnet(snapshot, vip) : undefined;
+  // The Announced condition has a less specific form of the same advice.
+  const problems = vip.conditions
+    .filter((condition) => isProblemCondition(condition) && !(wrongSubnet && condition.type === "Announced"))
+    .map((condition) => condition.message);
   if (problems.length > 0 || (holder === undefined && standby.length === 0)) {
     const remedyByReason = remediesIn(snapshot);
     const remedies = new Set(ordered.length > 0 ? [] : excluded.flatMap(({ reason }) => remedyByReason[reason] ?? []));
-    const wayOut = [problems[0] ?? `No node can announce ${vip.address}`, ...remedies].join("; ");
+    const wayOut = [problems[0] ?? wrongSubnet ?? `No node can announce ${vip.address}`, ...remedies].join("; ");
     return { ...link, state: "broken", lines: [...problems, ...lines], wayOut };
   }
   if (holder === undefined) {

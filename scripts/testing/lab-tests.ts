@@ -94,6 +94,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "update-older": 590,
   "update-previous": 300,
   uplink: 120,
+  "wrong-subnet": 120,
   /**
    * The next three folders test the controller with a crash at every write and with random scenarios, and run the
    * mutation tests, which put a deliberate bug into the code and expect a test to notice.

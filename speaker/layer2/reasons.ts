@@ -155,7 +155,7 @@ const EXCLUSION_TEXTS: Readonly<Record<ExclusionReason, string>> = {
   "speaker-leaving": "its speaker is shutting down",
   "answered-by-kernel":
     "its kernel treats the address as local and replies to ARP or NDP for it (for kube-proxy in ipvs mode, set strictARP: true, which sets arp_ignore to 1; remove the address from any interface; remove any local route with ip route del local ADDRESS)",
-  "no-interface": "no interface is in the address's subnet (select one with spec.l2.interfaces in the IPPool)",
+  "no-interface": "no interface is in the address's subnet",
   "no-such-interface":
     "it has none of the interfaces listed in the pool's spec.l2.interfaces, or Berth cannot use them (it skips non-Ethernet links, bridge ports, bond members, and a veth without a subnet unless it is named like eth1)",
   "no-carrier": "the interface has no carrier",

@@ -26,7 +26,8 @@ test.each([
   ["on no node's network", { conditions: [NO_INTERFACE] }],
 ])("an address that left its pool and is %s is reported first, with the command", async (_name, parts) => {
   const changes = { ippools: [pool("lan", ["10.0.0.80"])], virtualips: [vip("10.0.0.10", "web", parts)] };
-  const message = '10.0.0.10 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan';
+  const message =
+    '10.0.0.10 is no longer in IPPool "lan": to get a new address, run `kubectl berth renumber lan` or, without a local plugin, `kubectl annotate --overwrite -n NAMESPACE svc/NAME berth.dev/renumber=only-IPv4:$(date +%s)`';
   expect([await conclusion(changes), await conclusion(changes, "10.0.0.10")]).toEqual([message, message]);
   const faults = (await doctor(changes)).filter(({ isGood }) => !isGood);
   expect(faults.map((one) => one.message)).toEqual([

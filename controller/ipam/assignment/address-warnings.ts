@@ -5,6 +5,7 @@
 import { formatIp } from "../../../lib/address/ip.ts";
 import { findCondition, isProblemCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
+import { formatRenumberCommands } from "../../../lib/model/pool-advice.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import { LEASED_CONDITION, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { clusterUseOf } from "../allocation/allocator.ts";
@@ -31,7 +32,7 @@ export function outsidePoolWarning(vip: VirtualIP, context: PlanContext): Notice
   const successor = successorOfVip(allocations.allocator, vip);
   const remedy =
     successor === undefined
-      ? remedyFor(vip, context, `run kubectl berth renumber ${vip.pool}`)
+      ? remedyFor(vip, context, formatRenumberCommands(vip.pool, familyOfVipName(vip.meta.name)))
       : `the IPv6 prefix changed, but the Service requests the full address. To follow the prefix, request the suffix ${formatIp(suffixOf(successor))}`;
   return {
     reason: "AddressOutsidePool",
@@ -52,7 +53,7 @@ export function addressWarning(vip: VirtualIP, context: PlanContext): Notice | u
 
 /**
  * The problem conditions that the speakers have set on the VirtualIP. Omits NoInterface for an address that is no
- * longer in its pool: that condition advises setting the pool's `l2.interfaces`, which would not help.
+ * longer in its pool: that condition advises changing the pool, which the user has already done.
  */
 export function problemsReportedBySpeakers(vip: VirtualIP, context: PlanContext): readonly Condition[] {
   const isMisleading = ({ reason }: Condition) =>

@@ -86,6 +86,8 @@ export interface Placement extends Ranking {
   readonly eligibility: Eligibility;
   /** No node can hold the address, and this node is the one that reports that in the VirtualIP's conditions. */
   readonly isReporter: boolean;
+  /** How to correct the pool, if no node is in the address's subnet. Set only for the reporter. */
+  readonly subnetAdvice?: string | undefined;
   /**
    * Nodes whose kernel has the address as a local address and so replies for it. Includes nodes that `excluded` lists
    * under another reason.

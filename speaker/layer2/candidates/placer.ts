@@ -5,12 +5,14 @@
  * group, the candidates differ only by the Services' endpoints and by the nodes whose kernel owns the address.
  */
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
+import { formatSubnetAdvice } from "../../../lib/model/pool-advice.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { ok } from "../../../lib/runtime/result.ts";
 import { ANY_ENDPOINT, addressEndpoints, type ServiceEndpoints } from "../../eligibility/endpoints.ts";
 import type { NodeInterface } from "./interfaces.ts";
 import { interfacesForAddress } from "./interfaces.ts";
+import { findLanSubnets, isOutsideAllSubnets } from "./lan-subnets.ts";
 import {
   type AddressInfo,
   type Candidate,
@@ -45,6 +47,8 @@ interface Group {
   readonly reporters: ReadonlySet<string>;
   readonly arpProxy: ArpProxy | undefined;
   readonly ownInterfaces: OwnInterfaces;
+  /** The subnets to suggest instead. Set only if no node is in the addresses' subnet, and the pool names no interface. */
+  readonly lanSubnets: readonly string[] | undefined;
   /**
    * For the addresses with externalTrafficPolicy Cluster, by whether they have endpoints and which kernels own them.
    */
@@ -54,7 +58,7 @@ interface Group {
 type OwnInterfaces = Pick<Eligibility, "usable" | "segments" | "unusable">;
 
 /** The part of a placement that does not depend on the hash of the address. */
-type SharedPlacement = Omit<Placement, "ip" | "weightOf" | "isReporter">;
+type SharedPlacement = Omit<Placement, "ip" | "weightOf" | "isReporter" | "subnetAdvice">;
 
 /**
  * Computes placements for one state of the nodes, and must be replaced when that changes. Its only mutable state is a
@@ -102,18 +106,23 @@ export class Placer {
     const shared = this.#sharedPlacement(info, group);
     const weightOf = previous?.weightOf ?? rendezvousWeights(address);
     const isReporter = shared.candidates.size === 0 && isFirstByWeight(this.#cluster.node, group.reporters, weightOf);
-    return { ip, weightOf, isReporter, ...shared };
+    // The subnet of a lease is the DHCP server's choice, so no edit of the pool's addresses would help.
+    const subnets = isReporter && vip.dhcp === undefined ? group.lanSubnets : undefined;
+    const subnetAdvice = subnets && formatSubnetAdvice({ pool: vip.pool, family: ip.family, subnets });
+    return { ip, weightOf, isReporter, subnetAdvice, ...shared };
   }
 
   #evaluateGroup(info: AddressInfo): Group {
     this.#cacheSize += 1;
     // No kernel owns the address "".
     const eligible = findCandidates({ ...info, address: "", endpoints: ANY_ENDPOINT }, this.#nodes);
+    const isWrongSubnet = info.l2.interfaces.length === 0 && isOutsideAllSubnets(this.#nodes, info.ip);
     return {
       eligible: new Map(eligible.map((candidate) => [candidate.node, candidate])),
       reporters: possibleReporters(info, this.#nodes),
       arpProxy: findArpProxy(info.ip, info.l2.interfaces, this.#cluster.node, this.#nodes),
       ownInterfaces: ownInterfaces(info, this.#cluster),
+      lanSubnets: isWrongSubnet ? findLanSubnets(this.#nodes, info.l2, info.ip.family) : undefined,
       shared: new Map(),
     };
   }

@@ -87,13 +87,19 @@ function noCandidateMessage(context: ElectionContext, excluded: readonly Exclude
   );
   if (serviceWide !== undefined)
     return `No node announces ${context.state.address}: ${exclusionText(serviceWide.reason)}`;
+  const { subnetAdvice } = context.placement;
+  const lackingInterface = excluded.filter(({ reason }) => reason === "no-interface").length;
+  const advice = subnetAdvice === undefined || lackingInterface === 0 ? "" : `. ${subnetAdvice}`;
+  // Node names would add nothing, and could push the advice out of an event.
+  if (advice !== "" && lackingInterface === excluded.length)
+    return `No node can announce ${context.state.address}: ${exclusionText("no-interface")}${advice}`;
   const byReason = Map.groupBy(excluded.slice(0, MAX_NODES_PER_MESSAGE), (exclusion) => exclusion.reason);
   const texts = [...byReason].map(
     ([reason, nodes]) => `${nodes.map(({ node }) => node).join(", ")}: ${exclusionText(reason)}`,
   );
   const more =
     excluded.length > MAX_NODES_PER_MESSAGE ? `; and ${excluded.length - MAX_NODES_PER_MESSAGE} more nodes` : "";
-  return `No node can announce ${context.state.address}. ${texts.join("; ")}${more}`;
+  return `No node can announce ${context.state.address}. ${texts.join("; ")}${more}${advice}`;
 }
 
 /**

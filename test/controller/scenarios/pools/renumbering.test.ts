@@ -40,11 +40,11 @@ test("after a range is corrected the address stays, and events give the command 
   for (const waitMs of [10_000, HOUR_MS]) {
     await cluster.settle(waitMs);
     expect(takeWarnings(cluster)).toEqual([
-      'AddressOutsidePool: 10.0.0.1 is no longer in IPPool "lan": to get a new address, run kubectl berth renumber lan',
+      'AddressOutsidePool: 10.0.0.1 is no longer in IPPool "lan": to get a new address, run `kubectl berth renumber lan` or, without a local plugin, `kubectl annotate --overwrite -n NAMESPACE svc/NAME berth.dev/renumber=only-IPv4:$(date +%s)`',
     ]);
   }
   expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
-  cluster.annotate("web", { "berth.dev/renumber": "1" });
+  cluster.annotate("web", { "berth.dev/renumber": "only-IPv4:1" });
   await cluster.settle(HOUR_MS);
   expect([cluster.addresses("web"), takeWarnings(cluster)]).toEqual([["10.9.0.1"], []]);
 });
