@@ -1,4 +1,4 @@
-// The first part of the "prepare" script, which npm runs after `npm ci`. Compiles the native addon raw-socket against
+// The first part of `npm run build`, which also runs after `npm ci`. Compiles the native addon raw-socket against
 // Node 26 as installed by the npm package "node", regardless of which Node version runs npm. Fails early with a clear
 // message if the install is incomplete.
 //
@@ -25,7 +25,7 @@ function fail(message) {
 function compile(directory, nodeHome) {
   const gyp = process.env.npm_config_node_gyp;
   if (gyp === undefined) {
-    fail("this script must be run by npm. Run `npm ci` or `npm run prepare`.");
+    fail("this script must be run by npm. Run `npm ci` or `npm run build`.");
   }
   const run = spawnSync(process.execPath, [gyp, "rebuild", "--loglevel=warn"], {
     cwd: directory,

@@ -1,4 +1,5 @@
-// Run manually with `npm run lock` after package-lock.json has changed.
+// Restores what npm leaves out of package-lock.json. A plain `npm install` runs it. After any other change to the lock
+// file, run `npm run lock`.
 //
 // `npm ci` rejects a lock file that lacks an optional package for another platform, even though it would never install
 // it. npm writes such a lock file if the registry mirror has only some of those packages. This script adds the missing
@@ -53,7 +54,10 @@ for (const [path, entry] of Object.entries(packages)) {
     added.push(name);
   }
 }
-lock.packages = Object.fromEntries(Object.entries(packages).sort(([a], [b]) => (a < b ? -1 : 1)));
+// npm reads this field but never writes it. compile-addon.mjs explains why it is needed.
+packages["node_modules/raw-socket"].gypfile = false;
+// In the same order as npm.
+lock.packages = Object.fromEntries(Object.entries(packages).sort(([a], [b]) => a.localeCompare(b, "en")));
 writeFileSync("package-lock.json", `${JSON.stringify(lock, null, 2)}\n`);
 console.log(
   added.length === 0 ? "package-lock.json is complete." : `Added ${added.length} package(s): ${added.join(", ")}`,

@@ -31,6 +31,6 @@ test.each([
   expect(prebuilt.filter(([, entry]) => !hasVariant(entry, os, cpu)).map(([path]) => path)).toEqual([]);
 });
 
-test('raw-socket has "gypfile": false in package-lock.json, so that npm needs no compiler (restore it if npm removed it)', () => {
+test('raw-socket has "gypfile": false in package-lock.json, so that npm needs no compiler (`npm run lock` restores it)', () => {
   expect(packages["node_modules/raw-socket"]?.gypfile).toBe(false);
 });

@@ -30,6 +30,7 @@ function copyToRepository(): void {
   run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--quiet", "-m", "all");
 }
 
+beforeAll(copyToRepository, 120_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test("npm pack includes the required files and leaves the working tree unchanged", () => {
@@ -49,16 +50,31 @@ test("npm pack includes the required files and leaves the working tree unchanged
   ]);
 }, 120_000);
 
+test(
+  "npm install leaves a fresh clone unchanged",
+  () => {
+    const clone = join(directory, "clone");
+    run(directory, "git", "clone", "--quiet", repository, clone);
+    run(clone, "npm", "install", "--prefer-offline");
+    expect(run(clone, "git", "status", "--porcelain")).toBe("");
+  },
+  installTimeoutMs,
+);
+
+test(
+  "a global install from git provides the plugin",
+  () => {
+    const prefix = join(directory, "global");
+    run(directory, "npm", "install", "--global", "--prefix", prefix, "--prefer-offline", `git+file://${repository}`);
+    expect(run(directory, join(prefix, "bin/kubectl-berth"), "--version")).toBe(`${packageVersion}\n`);
+  },
+  installTimeoutMs,
+);
+
 describe.each([
   // Nothing may be run, compiled or fetched: the cache is empty.
   ["the packed one", () => ["--offline", "--ignore-scripts", "--cache", join(directory, "no-cache"), packed]],
-  [
-    "one from git",
-    () => {
-      copyToRepository();
-      return ["--prefer-offline", `git+file://${repository}`];
-    },
-  ],
+  ["one from git", () => ["--prefer-offline", `git+file://${repository}`]],
 ])("%s", (name, source) => {
   const home = join(directory, name.replaceAll(" ", "-"));
   const bin = join(home, "node_modules/.bin");
