@@ -1,5 +1,2 @@
-/**
- * `make test` runs all simulations. `make check`, which must finish within a minute, and a single test file run only a
- * subset.
- */
-export const IS_FULL = process.env["BERTH_SIM"] === "full";
+/** Only `make check`, which must finish within a minute, skips the long tests and runs fewer simulations. */
+export const IS_FULL = process.env["BERTH_SIM"] !== "part";
