@@ -57,6 +57,10 @@ test("the image has nft with its licence, and the SBOM lists its packages", () =
     expect(text("berth-1.2.3.cdx.json")).toMatch(RegExp(`pkg:deb/\\w+/${name}@`));
 });
 
+test("the SBOM lists the npm packages that only the plugin bundles", () => {
+  expect(text("berth-1.2.3.cdx.json")).toContain("pkg:npm/ws@");
+});
+
 test("the manifests use the image names of the archive and of a registry", () => {
   const index = run(["tar", "--extract", "--to-stdout", "--file", join(dist, "berth-image-1.2.3.tar"), "index.json"]);
   const [image] = (JSON.parse(index) as Index).manifests;
