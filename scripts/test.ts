@@ -2,6 +2,7 @@
  * Runs a suite of tests. A suite consists of stages, such as types or lint, and each stage runs as a child process.
  * The suites are:
  * - `test.ts check`: types, lint and unit tests.
+ * - `test.ts unit`: also the long unit tests and all simulations.
  * - `test.ts test`: also the default end-to-end tests.
  * - `test.ts test NUMBER`: also one slice (a numbered subset) of the extended end-to-end tests.
  * - `test.ts all`: every test. It resumes an earlier run on the same commit.
@@ -87,6 +88,7 @@ function skipWithoutRoot(stage: string, files: readonly string[]): Tally {
 /** Returns the stages of a suite, or undefined if the suite name is unknown. */
 function selectStages(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
   if (suite === "check") return checkStages();
+  if (suite === "unit") return checkStages("full");
   if (suite === "test") return testStages([...Object.keys(DEFAULT_TESTS), ...(slice?.names ?? [])]);
   return suite === "all" ? allStages() : undefined;
 }
@@ -132,14 +134,16 @@ async function main(suite = "", numberText = ""): Promise<void> {
   const slice = suite === "test" && number !== undefined ? selectSlice(EXTENDED_TESTS, number) : undefined;
   const stages = numberText === "" || number !== undefined ? selectStages(suite, slice) : undefined;
   if (stages === undefined) {
-    console.error("usage: test.ts check, test.ts test [SLICE] or test.ts all [MINUTES], with whole numbers");
+    console.error(
+      "usage: test.ts check, test.ts unit, test.ts test [SLICE] or test.ts all [MINUTES], with whole numbers",
+    );
     process.exitCode = 2;
     return;
   }
   const progress = suite === "all" ? openProgress(root) : undefined;
   if (progress !== undefined) console.log(`Results are kept in ${progress.path}. To start again, delete it.`);
   else if (suite === "all") console.log("This run cannot be resumed, because the files are not those of a commit.");
-  const hostBefore = suite === "check" ? undefined : readHostState();
+  const hostBefore = suite === "check" || suite === "unit" ? undefined : readHostState();
   let total = await runStages(stages, progress, (suite === "all" ? number : undefined) ?? Number.POSITIVE_INFINITY);
   if (hostBefore !== undefined) total = addTallies(total, checkHostUnchanged(hostBefore));
   for (const text of total.failures) {

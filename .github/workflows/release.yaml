@@ -17,9 +17,23 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yaml
 
+  # The long tests and simulations, which `make check` leaves out.
+  unit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+      - run: npm ci
+      - run: npm run test:unit
+
   # Separate from `publish`, so that the dependencies' install scripts never run with a token that can write.
   build:
-    needs: test
+    needs: [test, unit]
     runs-on: ubuntu-24.04
     # Debian provides the libraries for both CPU architectures from one package repository.
     container: debian:12
@@ -53,6 +67,8 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           make release VERSION="$VERSION" IMAGE="$IMAGE" \
             DOWNLOAD_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
+      - name: Audit the shipped npm packages
+        run: node scripts/audit.ts "dist/berth-$VERSION.cdx.json"
       - uses: actions/upload-artifact@v5
         with:
           name: dist

@@ -13,7 +13,7 @@ export interface ImageContents {
   readonly libraries: string;
 }
 
-interface Component {
+export interface Component {
   readonly type: "library" | "platform";
   readonly name: string;
   readonly version: string;
