@@ -12,8 +12,7 @@ import { nodePaths } from "../paths.ts";
 import { libraryPath, unpackedPackages } from "../toolchain/packages.ts";
 
 const PORT = 5000;
-/** skopeo with the libraries that a machine may lack. */
-const PACKAGES = ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libgpg-error0", "libdevmapper1.02.1"];
+const PACKAGES = ["docker-registry", "skopeo"];
 
 /**
  * Returns the HOST:PORT of the registry on a client, which is the prefix of its image names. It is reachable only

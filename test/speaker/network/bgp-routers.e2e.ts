@@ -144,9 +144,16 @@ withEachRouter("%s: iBGP with a four-byte AS, over IPv6", async (kind) => {
   expect(await showRoute()).toMatch(/local_?pref:? 100/i);
 });
 
+/** FRR 10 cannot resolve the next hop of a link-local neighbour that opens the session (FRR issue 14818). */
+const FRR_PREFER_GLOBAL = `
+ neighbor fe80::1 route-map global in
+route-map global permit 1
+ set ipv6 next-hop prefer-global
+`;
+
 withEachRouter("%s: eBGP with a four-byte AS, to a link-local router that checks the TTL", async (kind) => {
   const localAsn = 4_200_000_001;
-  const { startEngine, expectRoutes, showRoute } = await setUp(kind, {
+  const config = routerConfig(kind, {
     ...EBGP,
     localAsn,
     neighbours: [kind === "frr" || kind === "bird" ? "fe80::1" : "fe80::1%eth0"],
@@ -155,6 +162,8 @@ withEachRouter("%s: eBGP with a four-byte AS, to a link-local router that checks
     gobgp: ["ttl-security.config = { enabled = true, ttl-min = 255 }"],
     openbgpd: ["ttl-security yes"],
   });
+  const workaround = kind === "frr" ? FRR_PREFER_GLOBAL : "";
+  const { startEngine, expectRoutes, showRoute } = await startRouter(kind, config + workaround, createLink());
   (await startEngine()).configure([sessionConfig("fe80::9%to_router", { localAsn })], [VIP4, VIP6]);
   await expectRoutes({ ...ROUTES, [VIP6]: [expect.stringMatching(/^(fe80|2001:db8)::1$/) as unknown as string] });
   expect(await showRoute()).toContain(String(localAsn));

@@ -3,8 +3,11 @@ import { isIP } from "node:net";
 import { runOrThrow, waitUntil } from "../../host/run.ts";
 import type { Installation, RouterDriver } from "./installation.ts";
 
-/** FRR insists on the group frrvty, and writes below /run and /var/tmp. */
-const MOUNTS = 'mount -n --bind "$0/group" /etc/group; mount -n -t tmpfs tmpfs /run; mount -n -t tmpfs tmpfs /var/tmp';
+/** FRR insists on the group frrvty, and writes below /run and /var/tmp. FRR 10 also creates /var/lib/frr. */
+const MOUNTS = [
+  'mount -n --bind "$0/group" /etc/group',
+  ...["/run", "/var/tmp", "/var/lib"].map((path) => `mount -n -t tmpfs tmpfs ${path}`),
+].join("; ");
 const KERNEL_PROTOCOL = 186;
 /**
  * In start order, with their own flags. By default, zebra changes an IPv6 route's next hops by deleting the route and

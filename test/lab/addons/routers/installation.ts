@@ -66,12 +66,13 @@ export class Installation {
     return this.path(name);
   }
 
-  /** The command line for a program of the packages. */
+  /** The command line for a program of the packages. Debian 13 has moved those in bin/ and sbin/ below usr/. */
   program(path: string, ...args: readonly string[]): string[] {
     const libraries = libraryPath(this.#tree)
       .split(delimiter)
       .flatMap((directory) => [directory, join(directory, "frr")]);
-    return ["env", `LD_LIBRARY_PATH=${libraries.join(delimiter)}`, join(this.#tree, path), ...args];
+    const file = existsSync(join(this.#tree, path)) ? join(this.#tree, path) : join(this.#tree, "usr", path);
+    return ["env", `LD_LIBRARY_PATH=${libraries.join(delimiter)}`, file, ...args];
   }
 
   /** Runs a command line in a private mount namespace, after a script in which $0 is the router's directory. */
