@@ -4,10 +4,22 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { searchPath } from "../../lab/host/run.ts";
+import { findProgram, searchPath } from "../../lab/host/run.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 
 const LIMIT_MS = 20_000;
+/** In order of preference. Ubuntu has no package for the first, and its `chromium-browser` only starts a snap. */
+const BROWSERS = ["chromium-headless-shell", "google-chrome", "google-chrome-stable", "chromium", "chromium-browser"];
+
+/** Returns an installed browser, or else unpacks Debian's into the cache. */
+async function findBrowser(): Promise<string> {
+  const installed = BROWSERS.find((name) => findProgram(name) !== undefined);
+  if (installed !== undefined) return installed;
+  await ensurePackages(console.log, { "chromium-headless-shell": "chromium-headless-shell" }).catch((cause: Error) => {
+    throw new Error(`${cause.message}\nAny of these browsers on the PATH will do: ${BROWSERS.join(", ")}`, { cause });
+  });
+  return "chromium-headless-shell";
+}
 
 interface Answer {
   readonly id?: number;
@@ -44,15 +56,16 @@ export class Chromium {
     });
   }
 
-  /** Starts the browser, first unpacking Debian's Chromium into the cache if it is missing. */
   static async start(): Promise<Chromium> {
-    await ensurePackages(console.log, { "chromium-headless-shell": "chromium-headless-shell" });
+    const program = await findBrowser();
     const directory = mkdtempSync(join(tmpdir(), "berth-chromium-"));
     // Chromium runs as root only without its sandbox. It loads nothing but our own page.
     const flags = ["--no-sandbox", "--disable-gpu", "--hide-scrollbars", `--user-data-dir=${directory}`];
+    // A full browser would open a window and contact its vendor.
+    flags.push("--headless", "--no-first-run", "--disable-background-networking", "--disable-component-update");
     const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"] as const;
     const env = { PATH: searchPath, HOME: directory };
-    const process = spawn("chromium-headless-shell", [...flags, "--remote-debugging-pipe"], { stdio: [...stdio], env });
+    const process = spawn(program, [...flags, "--remote-debugging-pipe"], { stdio: [...stdio], env });
     const browser = new Chromium(process, directory);
     const { targetId } = await browser.send("Target.createTarget", { url: "about:blank" });
     const { sessionId } = await browser.send("Target.attachToTarget", { targetId, flatten: true });
