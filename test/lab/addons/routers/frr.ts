@@ -27,14 +27,27 @@ function vtysh(installation: Installation, ...args: readonly string[]): string[]
   return program(installation, "usr/bin/vtysh", "--config_dir", installation.directory, ...args);
 }
 
+interface Neighbour {
+  readonly bgpState: string;
+  readonly peerBfdInfo?: object;
+  readonly nextStartTimerDueInMsecs?: number;
+}
+
+/** FRR 10.3 does not start a neighbour with BFD until the BFD session is up. */
+function isWaitingForBfd({ peerBfdInfo, nextStartTimerDueInMsecs }: Neighbour): boolean {
+  return peerBfdInfo !== undefined && nextStartTimerDueInMsecs === undefined;
+}
+
 /**
  * FRR 8.4 starts its neighbours a second after it is configured, and can end a session that opens at that moment. A
  * neighbour that is named by its interface stays idle until the node sends a router advertisement.
  */
 async function hasStartedNeighbours(installation: Installation): Promise<boolean> {
   const output = await runOrThrow(vtysh(installation, "-c", "show bgp neighbors json"));
-  const neighbours = JSON.parse(output) as Record<string, { readonly bgpState: string }>;
-  return Object.entries(neighbours).every(([name, { bgpState }]) => isIP(name) === 0 || bgpState !== "Idle");
+  const neighbours = JSON.parse(output) as Record<string, Neighbour>;
+  return Object.entries(neighbours).every(
+    ([name, neighbour]) => isIP(name) === 0 || neighbour.bgpState !== "Idle" || isWaitingForBfd(neighbour),
+  );
 }
 
 export const frr: RouterDriver = {
