@@ -42,8 +42,8 @@ interface Image {
 
 /** The image's metadata and the path of the archive. */
 export interface ArchiveOptions {
-  /** The image name, including its tag. */
-  readonly name: string;
+  /** The image name, including its tag, or a function that derives it from the image's digest. */
+  readonly name: string | ((digest: string) => string);
   readonly version: string;
   readonly createdAt: Date;
   readonly path: string;
@@ -76,12 +76,13 @@ export function writeArchive(platforms: readonly Platform[], options: ArchiveOpt
   const manifests = images.map(({ manifest }) => manifest);
   const [only] = manifests;
   const image = manifests.length === 1 && only !== undefined ? only : writeIndex(manifests);
-  const annotations = { "io.containerd.image.name": options.name, "org.opencontainers.image.ref.name": options.name };
-  const writeJson = (name: string, value: object): void =>
-    writeFileSync(join(layoutDirectory, name), toJsonBuffer(value));
+  const name = typeof options.name === "string" ? options.name : options.name(image.digest);
+  const annotations = { "io.containerd.image.name": name, "org.opencontainers.image.ref.name": name };
+  const writeJson = (file: string, value: object): void =>
+    writeFileSync(join(layoutDirectory, file), toJsonBuffer(value));
   writeJson("oci-layout", { imageLayoutVersion: "1.0.0" });
   writeJson("index.json", imageIndex([{ ...image, annotations }]));
-  writeJson("manifest.json", dockerManifest(images, options.name));
+  writeJson("manifest.json", dockerManifest(images, name));
   writeFileSync(options.path, createTar(layoutDirectory, readdirSync(layoutDirectory).sort()));
   const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
   return {

@@ -15,6 +15,9 @@ export const { version: packageVersion } = JSON.parse(readFileSync(join(root, "p
  */
 export const imageName = "localhost/berth:dev";
 
+/** The image of the pods through which `make install` imports Berth's. They run only `sleep` and `chroot`. */
+export const importPodImage = "docker.io/library/busybox:1.37";
+
 /** The conventional uid for a non-root process that owns nothing. It matches no account on the nodes. */
 export const userId = 65532;
 

@@ -18,7 +18,7 @@ export function run(command: readonly string[], options: { cwd?: string; env?: N
 }
 
 /** Returns the absolute path of the first of these programs that is on the PATH. */
-function findOnPath(...names: readonly string[]): string | undefined {
+export function findOnPath(...names: readonly string[]): string | undefined {
   const directories = (process.env["PATH"] ?? "").split(delimiter);
   return names.flatMap((name) => directories.map((directory) => join(directory, name))).find(existsSync);
 }

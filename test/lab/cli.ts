@@ -31,6 +31,7 @@ function describe(lab: Lab): string {
   return `${hosts.join("\n")}
 ${lab.kubernetesDescription} on ${lab.options.datastore}, kube-proxy mode ${lab.options.proxyMode}; logs in ${lab.logDir}
 Commands to try:
+  make install POOL=10.99.0.200-10.99.0.220     (if kubectl has another context, first export KUBECONFIG)
   ${lab.kubectlPath} get nodes -o wide        (or KUBECONFIG=${lab.kubeconfigPath})
   npx node test/lab/cli.ts exec c1 -- curl http://10.99.0.200/
   npx node test/lab/cli.ts pull n2              # disconnect n2; "plug n2" reconnects it

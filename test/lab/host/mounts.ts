@@ -41,6 +41,11 @@ function setupScript(node: string): string {
   ]);
   return [
     ...directories,
+    // `make install` expects ctr and containerd's socket in their usual places. Of the usual directories for programs,
+    // only NixOS's is private to the node.
+    "mkdir -p /run/containerd /run/current-system/sw/bin",
+    `ln -s ${shellQuote(nodePaths(node).socket)} /run/containerd/containerd.sock`,
+    'ln -s "$(command -v ctr)" /run/current-system/sw/bin/ctr',
     // /proc/sys/net belongs to the network namespace, so it stays writable.
     'for path in /proc/sys/* /sys/module; do [ "$path" = /proc/sys/net ] || mount -n -o bind,ro "$path" "$path"; done',
     ...sysctls,

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";
+import { importPodImage } from "../../../scripts/image/names.ts";
 import { parsePlatforms } from "../../../scripts/image/platform.ts";
 import { pauseImage } from "../cluster/node-config.ts";
 import { run, runOrThrow } from "../host/run.ts";
@@ -234,7 +235,7 @@ export interface Toolchain {
   readonly description: string;
   /** The static program from test/lab/go/tools, which runs in any namespace. */
   readonly tools: string;
-  /** docker-archive with the sandbox and the backend image. */
+  /** docker-archive with the sandbox image, the backend image and a stand-in for busybox. */
   readonly images: string;
   /** Only in a lab whose datastore is kine. */
   readonly kine?: string;
@@ -255,10 +256,18 @@ export async function prepareToolchain(log: LogProgress, requested?: KubernetesV
   const work = [firstAvailable("Kubernetes", sources, log), build(toolsModule, version, log)] as const;
   await Promise.allSettled(work);
   const [{ path: cluster, source }, tools] = await Promise.all(work);
-  const images = await archiveOf(tools, [
+  const toolImages = [
     { name: pauseImage, entrypoint: ["/tools", "pause"] },
     { name: backendImage, entrypoint: ["/tools", "backend"], user: "65532:65532" },
-  ]);
+    // The lab cannot pull the real one (see test/lab/go/tools/busybox.go).
+    { name: importPodImage, entrypoint: [] },
+  ];
+  const scripts = ["sleep", "chroot"].map((name) => ({
+    path: `bin/${name}`,
+    content: Buffer.from(`#!/tools ${name}\n`),
+    mode: 0o755,
+  }));
+  const images = await archiveOf(tools, toolImages, scripts);
   const description = `${(await runOrThrow([cluster, "kubelet", "--version"])).trim()} from ${source}`;
   log(description);
   return { cluster, description, tools, images };

@@ -27,6 +27,10 @@ func main() {
 		err = hold(os.Args[2:])
 	case "upload":
 		err = upload(os.Args[2:])
+	case "sleep":
+		err = sleep(os.Args[2:])
+	case "chroot":
+		err = chroot(os.Args[2:])
 	default:
 		err = fmt.Errorf("usage: tools pause|backend|connect|get|hold|upload [flags]")
 	}
