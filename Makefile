@@ -9,7 +9,7 @@ INSTALLED := node_modules/.installed
 export BERTH_KUBERNETES_URL ?= https://dl.k8s.io
 
 .DEFAULT_GOAL := help
-.PHONY: help deps check test test-all conformance sim bench format image release manifest lab-up lab-down demo
+.PHONY: help deps install check test test-all conformance sim bench format image release manifest lab-up lab-down demo
 # Targets such as image and test both write to build/, and the recipes already run their own work in parallel.
 .NOTPARALLEL:
 
@@ -21,6 +21,9 @@ deps: $(INSTALLED) ## Install dependencies from package-lock.json (npm ci) if ne
 $(INSTALLED): package-lock.json
 	npm ci --no-fund --no-audit
 	@touch $@
+
+install: deps ## Install or upgrade Berth in the current kubectl context; POOL=192.168.1.200-192.168.1.220 or POOL=dhcp; optional: REGISTRY, IMPORT_IMAGE, FORCE=1
+	@$(NODE) scripts/install.ts
 
 check: deps ## Run type checks, lint, project rules, unit and simulation tests (no root, under a minute)
 	@$(NODE) scripts/test.ts check

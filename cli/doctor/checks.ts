@@ -109,7 +109,7 @@ export function dataPlaneHints({ daemonSets = [] }: ClusterEnvironment): readonl
 /** The DaemonSets, or their variables, of network plugins that can handle Service traffic without kube-proxy. */
 const PROXY_REPLACEMENT = /^[^=]*\/(cilium|ovnkube-node)$|^FELIX_BPFENABLED=true$/i;
 
-function hasOtherDataPlane({ proxy, daemonSets = [] }: ClusterEnvironment): boolean {
+export function hasOtherDataPlane({ proxy, daemonSets = [] }: ClusterEnvironment): boolean {
   const texts = daemonSets.flatMap(({ name, env }) => [name, ...env]);
   return proxy?.mode === "ipvs" || texts.some((text) => PROXY_REPLACEMENT.test(text));
 }

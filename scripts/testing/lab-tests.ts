@@ -68,6 +68,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "helm-rollback": 95,
   "helm-upgrade": 550,
   "helm-values": 65,
+  install: 420,
   interfaces: 170,
   /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,

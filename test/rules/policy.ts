@@ -9,7 +9,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   controller: ["controller", "lib"],
   speaker: ["speaker", "lib"],
   cli: ["cli", "lib", "controller/ipam", "controller/view", "speaker"],
-  scripts: ["scripts", "controller", "speaker"],
+  /** `make install` runs the CLI's checks, and downloads missing programs as the lab does. */
+  scripts: ["scripts", "lib", "controller", "speaker", "cli", "test/lab"],
   test: ["test", "scripts", "lib", "controller", "speaker", "cli"],
 };
 

@@ -1,0 +1,88 @@
+/**
+ * `make install`: checks the cluster of the current kubectl context, builds the image, puts it on the nodes or in a
+ * registry, and installs or upgrades the chart. make passes its variables in the environment.
+ */
+import { readCluster } from "../cli/cluster/read.ts";
+import { listNodesWithSpeakers } from "../cli/cluster/snapshot.ts";
+import { connect } from "../cli/connect/session.ts";
+import { hasOtherDataPlane, runChecks } from "../cli/doctor/checks.ts";
+import { readClusterEnvironment } from "../cli/doctor/read.ts";
+import { formatRenumberCommands } from "../lib/model/pool-advice.ts";
+import { BerthError } from "../lib/runtime/errors.ts";
+import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.ts";
+import { findTools, type Tools, warn } from "./install/commands.ts";
+import { buildImage, importImage, parseRegistry, pushImage, requireImportable } from "./install/image.ts";
+import { applyRelease, planPools, readRelease } from "./install/release.ts";
+import { waitUntilReady } from "./install/wait.ts";
+
+const variable = (name: string): string => process.env[name]?.trim() ?? "";
+
+const NEXT_STEPS = `Berth is ready. Try it:
+
+  kubectl create deployment hello --image=nginx
+  kubectl expose deployment hello --type=LoadBalancer --port=80
+  kubectl get service hello   # shows the EXTERNAL-IP
+  curl http://EXTERNAL-IP/    # from another host on that network
+
+To upgrade, and after you add a node, run make install again.`;
+
+/** Reads everything and changes nothing. Throws if Berth must not be installed. */
+async function plan(tools: Tools) {
+  const { api } = await connect({ context: tools.context }, { canPrompt: true });
+  const [cluster, environment, nodes, release] = await Promise.all([
+    readCluster(api, true),
+    readClusterEnvironment(api),
+    readNodes(api),
+    readRelease(api, tools),
+  ]);
+  const pool = release !== undefined && variable("POOL") === "" ? undefined : parsePool(variable("POOL"), nodes);
+  const { pools, isChanged } = planPools(release, cluster.pools, pool);
+  const subnets = listNodesWithSpeakers(cluster)
+    .flatMap(({ speaker }) => speaker?.interfaces ?? [])
+    .flatMap((one) => one.subnets);
+  const clusterProblems = checkCluster(cluster, environment);
+  // An upgrade does not make these worse, and the user may have accepted them when installing.
+  if (release !== undefined) clusterProblems.forEach(warn);
+  const problems = [
+    ...(release === undefined ? clusterProblems : []),
+    ...(pool !== undefined && isChanged ? checkPool(pool, nodes, subnets) : []),
+  ];
+  if (/^(1|true|yes|y)$/i.test(variable("FORCE"))) problems.forEach(warn);
+  else if (problems.length > 0)
+    throw new BerthError("bad-config", `${problems.join("\n")}\nNothing was changed. To continue anyway, add FORCE=1`);
+  const registry = parseRegistry(variable("REGISTRY")) ?? release?.registry;
+  if (registry === undefined) requireImportable(nodes);
+  const renumber = formatRenumberCommands("default", typeof pool === "object" ? (pool[0]?.range.family ?? 4) : 4);
+  return { api, environment, nodes, release, pools, registry, renumber: release && isChanged ? renumber : undefined };
+}
+
+async function install(): Promise<void> {
+  const tools = await findTools();
+  console.log(`Installing Berth in the kubectl context ${tools.context}`);
+  const { api, environment, nodes, release, pools, registry, renumber } = await plan(tools);
+  const tag = await buildImage(nodes);
+  if (registry === undefined) {
+    const podImage = variable("IMPORT_IMAGE") || undefined;
+    await importImage(api, tools, nodes, { tag, installedTag: release?.tag, podImage });
+  } else {
+    for (const { name, isReady } of nodes)
+      if (!isReady) warn(`${name} is not Ready. It pulls the image when it is back`);
+    await pushImage(registry, tag);
+  }
+  const canSteer = !hasOtherDataPlane(environment);
+  if (release === undefined && !canSteer) warn("avoidDeadNodes stays off, because it cannot work with Cilium or IPVS");
+  const values = { pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
+  await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, registry, tag, values }));
+  // Only the speakers know the nodes' subnets, so a pool that was accepted above can still be wrong.
+  const findings = runChecks(await readCluster(api), { ...environment, isInstalled: true });
+  for (const { isGood, message } of findings) if (!isGood && message.startsWith("IPPool ")) warn(message);
+  if (renumber !== undefined)
+    console.log(`Services keep their addresses. To move those outside the new pool, ${renumber}`);
+  console.log(`\n${NEXT_STEPS}`);
+  if (tools.isLab) console.log("\nThe lab cannot pull images. Use --image=lab.local/backend:1 and --target-port=8080.");
+}
+
+await install().catch((thrown: unknown) => {
+  console.error(`error: ${BerthError.from(thrown).message}`);
+  process.exit(1);
+});

@@ -1,0 +1,178 @@
+/** Builds the image for the nodes, and pushes it to a registry or imports it on each node. */
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import { fields, items } from "../../lib/model/decode.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { launchersDir } from "../../test/lab/paths.ts";
+import { ensurePackages } from "../../test/lab/toolchain/packages.ts";
+import { writeArchive } from "../image/archive.ts";
+import { imageDirectory, importPodImage, packageVersion } from "../image/names.ts";
+import { buildRootFs } from "../image/root-fs.ts";
+import { findOnPath, preparePlatforms } from "../image/tools.ts";
+import { type LinuxNode, readNodes } from "./checks.ts";
+import { command, type Tools, warn } from "./commands.ts";
+
+export const LOCAL_REPOSITORY = "localhost/berth";
+const ARCHIVE = join(imageDirectory, "berth-install.tar");
+const POD_LABEL = "berth.dev/import-image";
+const POD_START_MS = 180_000;
+
+export interface Registry {
+  readonly repository: string;
+  readonly isPlainHttp: boolean;
+}
+
+/** Accepts HOST[:PORT][/PATH], also as a URL and with the final /berth. */
+export function parseRegistry(text: string): Registry | undefined {
+  if (text === "") return undefined;
+  const prefix = text.replace(/^https?:\/\//i, "").replace(/(\/berth)?\/*$/, "");
+  if (!/^[\w.[\]:-]+(\/[a-z\d._-]+)*$/.test(prefix))
+    throw new BerthError("bad-flag", `REGISTRY: invalid value "${text}". Use a form such as registry.example.com/team`);
+  return { repository: `${prefix}/berth`, isPlainHttp: /^http:/i.test(text) };
+}
+
+/** Returns the tag, which is derived from the image's digest. */
+export async function buildImage(nodes: readonly LinuxNode[]): Promise<string> {
+  const list = [...new Set(nodes.map(({ info }) => `linux/${info["architecture"]}`))].sort().join(",");
+  console.log(`Building the image for ${list}`);
+  const platforms = preparePlatforms(list);
+  if (typeof platforms === "string") throw new BerthError("os", platforms);
+  for (const platform of platforms) await buildRootFs(platform);
+  const tagOf = (digest: string): string => `build-${digest.replace("sha256:", "").slice(0, 12)}`;
+  const name = (digest: string): string => `${LOCAL_REPOSITORY}:${tagOf(digest)}`;
+  return tagOf(
+    writeArchive(platforms, { name, version: packageVersion, createdAt: new Date(0), path: ARCHIVE }).digest,
+  );
+}
+
+export async function pushImage({ repository, isPlainHttp }: Registry, tag: string): Promise<void> {
+  await ensurePackages(console.log, { skopeo: "skopeo" });
+  console.log(`Pushing ${repository}:${tag}`);
+  // The policy concerns the signature of the source, which was just built here.
+  const skopeo = command(findOnPath("skopeo") ?? join(launchersDir(), "skopeo"), "--insecure-policy");
+  const flags = ["--all", "--quiet", `--dest-tls-verify=${!isPlainHttp}`];
+  await skopeo(["copy", ...flags, `oci-archive:${ARCHIVE}`, `docker://${repository}:${tag}`]).catch((cause) => {
+    const remedy = "Log in with skopeo login or docker login. For a plain HTTP registry, write REGISTRY=http://HOST";
+    throw new BerthError("os", `cannot push to ${repository}: ${BerthError.from(cause).message}\n${remedy}`);
+  });
+}
+
+/** Throws "bad-config" unless every node runs k3s or plain containerd. */
+export function requireImportable(nodes: readonly LinuxNode[]): void {
+  for (const { name, info } of nodes) {
+    const setup = [info["containerRuntimeVersion"], info["kubeletVersion"], info["osImage"]].join(", ");
+    if (!setup.startsWith("containerd://") || /\+rke2|\+k0s|Talos|Bottlerocket/.test(setup))
+      throw new BerthError("bad-config", `cannot import an image on ${name} (${setup}). Add REGISTRY=HOST/PATH`);
+  }
+}
+
+/**
+ * Runs in the node's root file system, with the archive as its input. The kubelet deletes an unpinned image from a
+ * filling disk, and could not pull this one again. The installed image stays pinned for a rollback.
+ */
+const IMPORT_SCRIPT = `PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin:/run/current-system/sw/bin
+images="$1 --namespace k8s.io images"
+$images import -
+$images label "$2" io.cri-containerd.pinned=pinned
+for old in $($images list --quiet 'name~=^${LOCAL_REPOSITORY}:build-'); do
+  [ "$old" = "$2" ] || [ "$old" = "$3" ] || $images label "$old" io.cri-containerd.pinned=
+done`;
+
+interface ImportOptions {
+  readonly tag: string;
+  readonly installedTag: string | undefined;
+  readonly podImage: string | undefined;
+}
+
+/** The pods run in kube-system, which Pod Security normally exempts. They end by themselves if this process is killed. */
+function importPod(node: string, image: string): object {
+  const container = {
+    name: "import",
+    image,
+    imagePullPolicy: "IfNotPresent",
+    command: ["sleep", "900"],
+    securityContext: { privileged: true },
+    volumeMounts: [{ name: "host", mountPath: "/host" }],
+  };
+  const spec = {
+    ...{ nodeName: node, hostNetwork: true, tolerations: [{ operator: "Exists" }], restartPolicy: "Never" },
+    ...{ automountServiceAccountToken: false, terminationGracePeriodSeconds: 0, activeDeadlineSeconds: 900 },
+    containers: [container],
+    volumes: [{ name: "host", hostPath: { path: "/" } }],
+  };
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { generateName: "berth-import-", labels: { [POD_LABEL]: "" } },
+    spec,
+  };
+}
+
+/** Returns false if the node went down first. */
+async function untilRunning(api: KubeApi, node: string, pod: string): Promise<boolean> {
+  for (const deadline = Date.now() + POD_START_MS; ; await sleep(1_000)) {
+    const status = fields(
+      fields(await api.get(apiPath("v1", "pods", { namespace: "kube-system", name: pod })))["status"],
+    );
+    if (status["phase"] === "Running") return true;
+    if (!(await readNodes(api)).some(({ name, isReady }) => name === node && isReady)) return false;
+    const waiting = fields(fields(fields(items(status["containerStatuses"])[0])["state"])["waiting"]);
+    if (/Image/.test(`${waiting["reason"]}`) || status["phase"] === "Failed" || Date.now() > deadline) {
+      const cause = waiting["message"] ?? status["message"] ?? `it is ${status["phase"]}`;
+      throw new BerthError("os", `its pod does not start: ${cause}\nIMPORT_IMAGE=NAME replaces the pod's image`);
+    }
+  }
+}
+
+export async function importImage(api: KubeApi, tools: Tools, nodes: readonly LinuxNode[], options: ImportOptions) {
+  const { tag, installedTag, podImage = importPodImage } = options;
+  const kubectl: Tools["kubectl"] = (args, input) => tools.kubectl(["--namespace=kube-system", ...args], input);
+  const archive = readFileSync(ARCHIVE);
+  const importOn = async ({ name, isReady, info }: LinuxNode): Promise<void> => {
+    const create = ["create", "--filename=-", "--output=jsonpath={.metadata.name}"];
+    const pod = isReady ? await kubectl(create, JSON.stringify(importPod(name, podImage))) : undefined;
+    if (pod === undefined || !(await untilRunning(api, name, pod)))
+      return warn(`${name} is not Ready, so it gets no image and no speaker. Run make install again when it is back`);
+    const ctr = info["containerRuntimeVersion"]?.includes("-k3s") ? "k3s ctr" : "ctr";
+    const script = ["-ec", IMPORT_SCRIPT, "sh", ctr, ...[tag, installedTag].map((one) => `${LOCAL_REPOSITORY}:${one}`)];
+    await kubectl(["exec", "--stdin", pod, "--", "chroot", "/host", "/bin/sh", ...script], archive);
+    console.log(`Imported and pinned on ${name}`);
+  };
+  console.log(`Importing ${LOCAL_REPOSITORY}:${tag} through a short-lived privileged pod on each node (${podImage})`);
+  await withPodRemoval(tools.context, async () => {
+    const failures: string[] = [];
+    const queue = nodes.values();
+    const importQueued = async (): Promise<void> => {
+      for (const node of queue)
+        await importOn(node).catch((thrown) => failures.push(`${node.name}: ${BerthError.from(thrown).message}`));
+    };
+    await Promise.all(Array.from({ length: 4 }, importQueued));
+    if (failures.length > 0)
+      throw new BerthError(
+        "os",
+        `cannot import the image on ${failures[0]}\nTo push it instead, add REGISTRY=HOST/PATH`,
+      );
+  });
+}
+
+/** Deletes the import pods afterwards or on a signal, including those of a run that was killed. */
+async function withPodRemoval(context: string, work: () => Promise<void>): Promise<void> {
+  const remove = (): void => {
+    const args = ["--namespace=kube-system", "delete", "pods", `--selector=${POD_LABEL}`, "--force"];
+    // In its own session, so that a second Ctrl+C does not reach it.
+    const { status } = spawnSync("setsid", ["--wait", "kubectl", `--context=${context}`, ...args], { timeout: 60_000 });
+    if (status !== 0) warn(`the import pods were not removed. Run: kubectl ${args.join(" ")}`);
+  };
+  const interrupt = (): void => {
+    remove();
+    process.exit(130);
+  };
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  for (const signal of signals) process.on(signal, interrupt);
+  await work().finally(remove);
+  for (const signal of signals) process.off(signal, interrupt);
+}

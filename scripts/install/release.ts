@@ -1,0 +1,101 @@
+/** Reads, installs and upgrades the Helm release that `make install` manages. */
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { DEFAULT_NAMESPACE } from "../../cli/cluster/read.ts";
+import type { KubeApi } from "../../lib/kube/api.ts";
+import { ignoreNotFound } from "../../lib/kube/errors.ts";
+import { apiPath } from "../../lib/kube/path.ts";
+import { asText, fields, items, type Json, parseMeta, texts } from "../../lib/model/decode.ts";
+import type { IPPool } from "../../lib/model/ip-pool.ts";
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { root } from "../image/names.ts";
+import type { Pool } from "./checks.ts";
+import type { Tools } from "./commands.ts";
+import { LOCAL_REPOSITORY, type Registry } from "./image.ts";
+
+/** Marks the release as ours, and says how to reach its registry. Helm keeps release labels through upgrades. */
+const LABEL = "berth.dev/make-install";
+const RELEASE = ["berth", `--namespace=${DEFAULT_NAMESPACE}`];
+
+const LIST = ["list", "--short", "--deployed", "--failed", "--pending", "--filter=^berth$", ...RELEASE.slice(1)];
+
+export interface Release {
+  readonly pools: Json | undefined;
+  readonly tag: string | undefined;
+  readonly registry: Registry | undefined;
+}
+
+/** Returns undefined if Berth is not installed. Throws "conflict" if it was installed in another way. */
+export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Release | undefined> {
+  const exists = async (...flags: readonly string[]) => (await helm([...LIST, ...flags])).trim() !== "";
+  const isPlainHttp = await exists(`--selector=${LABEL}=http`);
+  if (isPlainHttp || (await exists(`--selector=${LABEL}=true`))) {
+    const values = fields(JSON.parse(await helm(["get", "values", ...RELEASE, "--output=json"])));
+    const { repository, tag } = fields(values["image"]);
+    const isRemote = typeof repository === "string" && repository !== LOCAL_REPOSITORY;
+    return { pools: values["pools"], tag: asText(tag), registry: isRemote ? { repository, isPlainHttp } : undefined };
+  }
+  const path = apiPath("rbac.authorization.k8s.io/v1", "clusterrolebindings", { name: "berth-speaker" });
+  const binding = await ignoreNotFound(api.get(path));
+  if (binding === undefined && !(await exists())) return undefined;
+  const release = binding === undefined ? "berth" : parseMeta(binding)?.annotations["meta.helm.sh/release-name"];
+  const how = release === undefined ? "from a manifest" : `as the Helm release ${release}`;
+  const remedy = "Upgrade it in that way (docs/install.md#upgrade), or uninstall it first";
+  throw new BerthError("conflict", `Berth is already installed ${how}, not by make install. ${remedy}`);
+}
+
+/**
+ * Returns the chart's `pools`. Addresses that were edited with kubectl are kept, although the chart would undo that. POOL
+ * replaces the pool "default"'s addresses of the IP families that it names.
+ */
+export function planPools(release: Release | undefined, live: readonly IPPool[], pool: Pool | undefined) {
+  const withLiveAddresses = (entry: Json): Record<string, Json | undefined> => {
+    const spec = live.find(({ meta }) => meta.name === fields(entry)["name"])?.raw;
+    if (spec === undefined) return fields(entry);
+    return { ...fields(entry), addresses: spec["addresses"], dhcp: spec["dhcp"], dynamicIPv6: spec["dynamicIPv6"] };
+  };
+  const pools = items(release?.pools).map(withLiveAddresses);
+  if (pool === undefined) return { pools: Array.isArray(release?.pools) ? pools : undefined, isChanged: false };
+  const before = pools.find(({ name }) => name === "default") ?? withLiveAddresses({ name: "default" });
+  const families = pool === "dhcp" ? [4] : pool.map(({ range }) => range.family);
+  const kept = texts(before["addresses"]).filter((text) => !families.includes(text.includes(":") ? 6 : 4));
+  const addresses = [...(pool === "dhcp" ? [] : pool.map(({ text }) => text)), ...kept];
+  const dhcp = pool === "dhcp" ? (before["dhcp"] ?? {}) : families.includes(4) ? undefined : before["dhcp"];
+  const after = { ...before, addresses: addresses.length > 0 ? addresses : undefined, dhcp };
+  const isSame = isDeepStrictEqual(
+    [texts(before["addresses"]).toSorted(), before["dhcp"]],
+    [addresses.toSorted(), dhcp],
+  );
+  return {
+    pools: pools.includes(before) ? pools.with(pools.indexOf(before), after) : [...pools, after],
+    isChanged: !isSame,
+  };
+}
+
+interface Change {
+  readonly isNew: boolean;
+  readonly registry: Registry | undefined;
+  readonly tag: string;
+  readonly values: object;
+}
+
+/** Helm does not wait for the speakers, because it would time out while a node is off. */
+export async function applyRelease({ kubectl, helm }: Tools, { isNew, registry, tag, values }: Change): Promise<void> {
+  console.log(`${isNew ? "Installing" : "Upgrading"} the Helm release berth in ${DEFAULT_NAMESPACE}`);
+  // Helm 3's --create-namespace would not set this label.
+  const metadata = { name: DEFAULT_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "privileged" } };
+  const namespace = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata });
+  if (isNew) await kubectl(["apply", "--server-side", "--filename=-"], namespace);
+  const image = { repository: registry?.repository ?? LOCAL_REPOSITORY, tag };
+  const flags = [
+    "--install",
+    "--reset-then-reuse-values",
+    `--labels=${LABEL}=${registry?.isPlainHttp ? "http" : true}`,
+  ];
+  const input = JSON.stringify({ ...values, image });
+  // After Ctrl+C, Helm needs its output pipes until it has marked the release as failed. A pending one blocks upgrades.
+  const outliveHelm = (): void => {};
+  process.on("SIGINT", outliveHelm);
+  await helm(["upgrade", ...RELEASE, join(root, "charts/berth"), ...flags, "--values=-"], input);
+  process.off("SIGINT", outliveHelm);
+}

@@ -1,0 +1,109 @@
+import { describe, expect, test } from "@jest/globals";
+import { parseUsableIps } from "../../lib/address/ip.ts";
+import type { JsonObject } from "../../lib/model/decode.ts";
+import { parseIPPool } from "../../lib/model/ip-pool.ts";
+import { checkPool, checkServiceLb, type LinuxNode, parsePool } from "../../scripts/install/checks.ts";
+import { parseRegistry, requireImportable } from "../../scripts/install/image.ts";
+import { planPools } from "../../scripts/install/release.ts";
+
+const node = (addresses: readonly string[], info: LinuxNode["info"] = {}): LinuxNode => ({
+  name: "pi",
+  isReady: true,
+  addresses: parseUsableIps(addresses),
+  info,
+});
+const nodes = [node(["192.168.0.210", "fd00::10"])];
+const problemsOf = (text: string, subnets: readonly string[] = []) => checkPool(parsePool(text, nodes), nodes, subnets);
+
+describe("POOL", () => {
+  test.each(["192.168.0.50-70", "192.168.0.50 – 192.168.0.70", "192.168.0.16/28, fd00::1:0/112", "DHCP"])(
+    "accepts %s",
+    (text) => expect(problemsOf(text)).toEqual([]),
+  );
+
+  test.each([
+    ["192.168.1.200-192.168.1.220", "outside the nodes' subnet (assuming a /24)"],
+    ["192.168.0.250-192.168.1.5", "outside the nodes' subnet"],
+    ["fd01::1-fd01::9", "outside the nodes' subnet (assuming a /64)"],
+    ["192.168.0.200-220", "contains the address of pi"],
+  ])("refuses %s, and suggests a range without a node", (text, problem) => {
+    const [message] = problemsOf(text);
+    expect(message).toContain(problem);
+    expect(message).toMatch(/pi 192\.168\.0\.210 fd00::10.*POOL=192\.168\.0\.150-192\.168\.0\.170/);
+  });
+
+  test("uses the speakers' subnets once they are known", () => {
+    expect(problemsOf("192.168.1.200-220", ["192.168.0.0/23"])).toEqual([]);
+    expect(problemsOf("192.168.0.50-70", ["192.168.0.128/25"])).toHaveLength(1);
+  });
+
+  test.each([
+    ["", "POOL is required"],
+    ["192.168.0.200/24", "has host bits set"],
+    ["127.0.0.1", "loopback"],
+  ])("rejects %j", (text, message) => expect(() => parsePool(text, nodes)).toThrow(message));
+});
+
+test("finds ServiceLB on a k3s server before it has a DaemonSet", () => {
+  const check = (...args: readonly string[]) =>
+    checkServiceLb([{ name: "pi", annotations: { "k3s.io/node-args": JSON.stringify(args) } }]);
+  expect(check("server", "--disable", "traefik")).toEqual([expect.stringMatching(/on pi.*--disable=servicelb/)]);
+  expect(check("server", "--servicelb-namespace=lb")).toHaveLength(1);
+  expect(check("server", "--disable", "traefik,servicelb")).toEqual([]);
+  expect(check("server", "--disable=servicelb")).toEqual([]);
+  expect(check("agent")).toEqual([]);
+});
+
+test.each([
+  ["example.com", "example.com/berth", false],
+  ["https://example.com/team/berth/", "example.com/team/berth", false],
+  ["http://nas:5000/", "nas:5000/berth", true],
+])("REGISTRY=%s", (text, repository, isPlainHttp) => expect(parseRegistry(text)).toEqual({ repository, isPlainHttp }));
+
+test("a REGISTRY with a tag is rejected", () => {
+  expect(() => parseRegistry("example.com/berth:1")).toThrow('REGISTRY: invalid value "example.com/berth:1"');
+});
+
+test("only k3s and plain containerd need no registry", () => {
+  const check =
+    (containerRuntimeVersion: string, kubeletVersion: string, osImage = "Debian") =>
+    () =>
+      requireImportable([node([], { containerRuntimeVersion, kubeletVersion, osImage })]);
+  expect(check("containerd://2.0.5-k3s1", "v1.33.1+k3s1")).not.toThrow();
+  expect(check("containerd://1.7.24", "v1.33.1")).not.toThrow();
+  expect(check("containerd://2.0.5-k3s1", "v1.33.1+rke2r1")).toThrow("REGISTRY=");
+  expect(check("containerd://2.0.5", "v1.33.1", "Talos (v1.10.3)")).toThrow("REGISTRY=");
+  expect(check("cri-o://1.33.0", "v1.33.1")).toThrow("REGISTRY=");
+});
+
+describe("the chart's pools on a second run", () => {
+  const other = { name: "other", addresses: ["192.168.0.9/32"] };
+  const addresses = ["192.168.0.50-192.168.0.70", "fd00::1:0/112"];
+  const release = { pools: [{ name: "default", addresses, priority: 5 }, other], tag: "old", registry: undefined };
+  const plan = (text: string | undefined, spec: JsonObject = { addresses }) => {
+    const live = [parseIPPool({ metadata: { name: "default" }, spec }) ?? []].flat();
+    return planPools(release, live, text === undefined ? undefined : parsePool(text, nodes));
+  };
+
+  test.each([undefined, "192.168.0.50-70"])("stay as they are with POOL=%s", (text) => {
+    expect(plan(text)).toEqual({ pools: release.pools, isChanged: false });
+  });
+
+  test("keep an edit made with kubectl", () => {
+    expect(plan(undefined, { dhcp: {} }).pools).toEqual([{ name: "default", dhcp: {}, priority: 5 }, other]);
+  });
+
+  test("POOL replaces only its IP family in the pool default", () => {
+    const pools = [{ name: "default", addresses: ["fd00::1:0/112"], dhcp: {}, priority: 5 }, other];
+    expect(plan("dhcp")).toEqual({ pools, isChanged: true });
+    expect(plan("192.168.0.8", { dhcp: {} }).pools?.[0]).toEqual({
+      name: "default",
+      addresses: ["192.168.0.8/32"],
+      priority: 5,
+    });
+  });
+
+  test("stay unset if the user manages them outside the chart", () => {
+    expect(planPools({ ...release, pools: undefined }, [], undefined).pools).toBeUndefined();
+  });
+});
