@@ -75,7 +75,7 @@ export function buildReference(): string {
       annotations.map(([name, ...rest]) => [formatAsCode(name), ...rest]),
     ),
     annotationNotes,
-    "## Flags\n\nSet a flag through its environment variable: `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`. For the controller, use `deployment/berth-controller`.\n",
+    "## Flags\n\nSet a flag through its environment variable, with the chart's `speaker.extraEnv` or `controller.extraEnv`. Without Helm, run `kubectl -n berth-system set env daemonset/berth-speaker NAME=VALUE`. For the controller, use `deployment/berth-controller`.\n",
     `The manifest sets these variables from the pod's own fields, so do not change them: ${[...downwardApiVariables].join(", ")}.\n`,
     "### Both programs\n",
     markdownTable(flagColumns, flags.both),

@@ -26,7 +26,7 @@ const commands = globSync(["*.md", "docs/*.md", "charts/berth/README.md", "examp
 
 test("every command that installs Berth turns avoidDeadNodes on", () => {
   expect(commands.map(({ path }) => path)).toEqual(
-    expect.arrayContaining(["README.md", "charts/berth/README.md", "docs/install.md", "docs/migrating.md"]),
+    expect.arrayContaining(["charts/berth/README.md", "docs/install.md", "docs/migrating.md"]),
   );
   expect(commands.filter(({ command }) => !TURNS_IT_ON.test(command))).toEqual([]);
 });

@@ -1,9 +1,8 @@
-/** Goes from an empty cluster to a working address with the README's Helm command. */
+/** Goes from an empty cluster to a working address with the Helm command in the chart's README. */
 import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "@jest/globals";
-import { root } from "../../scripts/image/names.ts";
 import { chartPath } from "../lab/addons/helm.ts";
 import { berthNamespace } from "./berth.ts";
 import { useHelmRelease } from "./helm-release.ts";
@@ -32,8 +31,8 @@ const BASELINE_BY_DEFAULT = {
   ],
 };
 
-test("the README has the command that these tests run", async () => {
-  const readme = await readFile(join(root, "README.md"), "utf8");
+test("the chart's README has the command that these tests run", async () => {
+  const readme = await readFile(join(chartPath, "README.md"), "utf8");
   expect(readme.replace(/ \\\n +/g, " ")).toContain(INSTALL);
 });
 
