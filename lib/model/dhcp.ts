@@ -43,6 +43,11 @@ const REQUEST_FIELDS = {
   hostname: field.required(field.text),
   /** The lease that a VirtualIP has now. */
   lease: field.optionalObject(LEASE_FIELDS),
+  /**
+   * The address that a Service requests, or has without a known server. Without `lease`, the client asks for it first.
+   * If the server leases another, the client reports that, and renews it often, so that a reservation takes effect soon.
+   */
+  requested: field.omitEmpty(ipv4),
   /** A reported address that the controller cannot use. The client declines it and asks for another. */
   decline: field.omitEmpty(ipv4),
 };
