@@ -4,9 +4,7 @@ import type { ClientMessage } from "../../../speaker/dhcp/packet.ts";
 import { longTest } from "../../long-test.ts";
 import { link } from "../../sim/world/objects.ts";
 import { FuzzRandom, SEED } from "../layer2/packet/fuzz.ts";
-import { ETH0, FakeLan, grant, LEASE, manyRequests, WEB } from "./fake-lan.ts";
-
-const HELD = { ...WEB, lease: LEASE };
+import { ETH0, FakeLan, grant, HELD, LEASE, manyRequests, WEB } from "./fake-lan.ts";
 
 test("costs nothing without a DHCP pool, and has a socket and a timer only while it is the client", async () => {
   const lan = new FakeLan(grant);

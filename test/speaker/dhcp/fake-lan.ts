@@ -10,6 +10,8 @@ import { link } from "../../sim/world/objects.ts";
 
 export const LEASE = { address: "10.0.0.100", server: "10.0.0.1", seconds: 120 };
 export const WEB = { mac: "06:00:00:00:00:0a", hostname: "web" };
+export const HELD = { ...WEB, lease: LEASE };
+export const OTHER = { address: "10.0.0.200", server: "10.0.0.9" };
 export const ETH0 = {
   name: "eth0",
   networks: [cidrRange({ address: { family: 4, value: 0x0a00_0000n }, prefixLength: 16 })],
@@ -19,6 +21,15 @@ export const ETH0 = {
 export type Server = (message: ClientMessage) => Partial<ServerMessage> | undefined;
 /** Grants the requested address, or else that of LEASE. */
 export const grant: Server = ({ address = LEASE.address }) => ({ address });
+
+/** An authoritative server that has only this address for the client. */
+export const only =
+  (lease: typeof OTHER): Server =>
+  ({ type, address }) =>
+    type === "discover" || address === lease.address ? lease : { ...lease, type: "nak" };
+/** A server that has lost its leases. It ignores renewals and offers another address, but grants any. */
+export const forgetful: Server = (message) =>
+  message.type === "discover" ? { address: OTHER.address } : message.server === undefined ? undefined : grant(message);
 
 export class FakeLan {
   readonly time = new FakeTime();

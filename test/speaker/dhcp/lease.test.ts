@@ -1,15 +1,7 @@
 /** The exchanges for one lease. */
 import { expect, test } from "@jest/globals";
 import type { ClientMessage, ServerMessage } from "../../../speaker/dhcp/packet.ts";
-import { ETH0, FakeLan, grant, LEASE, type Server, WEB } from "./fake-lan.ts";
-
-const HELD = { ...WEB, lease: LEASE };
-const OTHER = { address: "10.0.0.200", server: "10.0.0.9" };
-/** An authoritative server that has only this address for the client. */
-const only =
-  (lease: typeof OTHER): Server =>
-  ({ type, address }) =>
-    type === "discover" || address === lease.address ? lease : { ...lease, type: "nak" };
+import { ETH0, FakeLan, grant, HELD, LEASE, OTHER, only, WEB } from "./fake-lan.ts";
 
 test("gets a lease, reports it at once, and renews it by INIT-REBOOT at half its time", async () => {
   const lan = new FakeLan(grant);
