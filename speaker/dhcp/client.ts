@@ -13,13 +13,12 @@ import {
 import { drawRandom } from "../../lib/runtime/random.ts";
 import {
   applyReply,
-  type ClientInterface,
   createLeaseState,
   decline,
   isExpectedReply,
   isLastAttempt,
   type LeaseState,
-  mustDecline,
+  leaseToDecline,
   reconfirm,
   sendNext,
   timeOut,
@@ -27,6 +26,7 @@ import {
   updateRequest,
 } from "./lease.ts";
 import type { ClientMessage, ServerMessage } from "./packet.ts";
+import type { ClientInterface } from "./status.ts";
 
 /** Renews 256 leases in 25 s after a take-over. */
 const MESSAGES_PER_SECOND = 10;
@@ -52,8 +52,6 @@ export interface ClientState {
   readonly releases: ReadonlyMap<string, Release>;
   readonly messageTokens: TokenBucket;
   readonly declineTokens: TokenBucket;
-  /** A DISCOVER has timed out since the last OFFER. */
-  readonly isServerSilent: boolean;
   /**
    * While the Lease watch is down, another node may take over and get other addresses. A stale report would move the
    * Services back, so the client reports nothing, and reconfirms its leases afterwards.
@@ -103,7 +101,6 @@ export function createClient(seed: number, now: number): ClientState {
     releases: new Map(),
     messageTokens: createTokenBucket(MESSAGES_PER_SECOND, MESSAGES_BURST, now),
     declineTokens: createTokenBucket(DECLINES_PER_SECOND, DECLINES_BURST, now),
-    isServerSilent: false,
     isWatchDown: false,
     reports: [],
     reportedMs: Number.NEGATIVE_INFINITY,
@@ -112,9 +109,9 @@ export function createClient(seed: number, now: number): ClientState {
 }
 
 /** Whether the reply can change the state. Most replies on a LAN are for other hosts. */
-export function expectsReply({ leases }: ClientState, name: string, reply: ServerMessage, now: number): boolean {
+export function expectsReply({ leases }: ClientState, name: string, reply: ServerMessage): boolean {
   const lease = leases.get(reply.mac);
-  return lease?.interface.name === name && isExpectedReply(lease, reply, now);
+  return lease?.interface.name === name && isExpectedReply(lease, reply);
 }
 
 export function stepClient(before: ClientState, input: ClientInput, context: ClientContext): ClientStep {
@@ -122,10 +119,9 @@ export function stepClient(before: ClientState, input: ClientInput, context: Cli
   const state: Draft = { ...before, leases: new Map(before.leases), releases: new Map(before.releases) };
   const effects: ClientEffect[] = [];
   if (input.type === "requests") applyRequests(state, input, now);
-  if (input.type === "reply" && expectsReply(state, input.interface, input.reply, now)) {
+  if (input.type === "reply" && expectsReply(state, input.interface, input.reply)) {
     const lease = applyReply(state.leases.get(input.reply.mac) as LeaseState, input.reply, draw(state), context);
     state.leases.set(input.reply.mac, lease);
-    if (lease.phase === "request") state.isServerSilent = false;
   }
   applyTimeouts(state, now);
   const wakeAt = Math.min(
@@ -150,9 +146,11 @@ function applyRequests(state: Draft, input: Extract<ClientInput, { type: "reques
     const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now, inherited);
     state.leases.set(request.mac, hasReconnected ? reconfirm(lease, now) : lease);
   }
-  for (const [mac, { lease, offer, interface: iface }] of before) {
+  for (const [mac, { status, exchange, interface: iface }] of before) {
+    const { phase } = exchange;
     // The server may already have granted the offer.
-    const held = offer ? { ...offer, seconds: 0 } : lease;
+    const held =
+      phase.name === "request" ? { address: phase.address, server: phase.server, seconds: 0 } : status.grant?.lease;
     if (held !== undefined && !listed.has(mac))
       state.releases.set(mac, { interface: iface.name, lease: held, untilMs: now + RELEASE_WAIT_MS });
   }
@@ -161,20 +159,19 @@ function applyRequests(state: Draft, input: Extract<ClientInput, { type: "reques
 
 function applyTimeouts(state: Draft, now: number): void {
   for (const [mac, lease] of state.leases) {
-    if (lease.attempts === 0 || now < lease.dueMs) continue;
-    if (lease.phase === "discover") state.isServerSilent = true;
-    if (isLastAttempt(lease)) state.leases.set(mac, timeOut(lease, draw(state), now));
+    if (isLastAttempt(lease) && now >= lease.exchange.dueMs) state.leases.set(mac, timeOut(lease, draw(state), now));
   }
 }
 
 /** A lease that must wait for its DECLINE is still renewed. This and the next functions return when they are next due. */
 function sendDeclines(state: Draft, effects: ClientEffect[], now: number): number {
   for (const [mac, lease] of state.leases) {
-    if (!mustDecline(lease)) continue;
+    const unusable = leaseToDecline(lease);
+    if (unusable === undefined) continue;
     const allowedMs = tokensAvailableAt(state.declineTokens, 1);
     if (now < allowedMs) return allowedMs;
     state.declineTokens = spendTokens(refill(state.declineTokens, now), 1);
-    send(state, effects, lease.interface.name, giveUp(state, "decline", mac, lease.lease as DhcpLease), now);
+    send(state, effects, lease.interface.name, giveUp(state, "decline", mac, unusable), now);
     state.leases.set(mac, decline(lease, now));
   }
   return Number.POSITIVE_INFINITY;
@@ -201,24 +198,33 @@ function giveUp(state: Draft, type: "decline" | "release", mac: string, { addres
  * Sends the due messages, oldest first. The REQUEST for an offer does not wait for a token.
  *
  * Only one lease at a time looks for an address. While dnsmasq or udhcpd checks that an address is free, it serves no
- * other client, so a burst of DISCOVERs would stall the LAN's DHCP. A silent server lifts this limit, so that leases
- * that it ignores do not hold up the others.
+ * other client, so a burst of DISCOVERs would stall the LAN's DHCP. A repeated DISCOVER does not count, so that a lease
+ * that the server ignores does not hold up the others. A server that replies to no lease lifts the limit.
  */
 function sendRequests(state: Draft, effects: ClientEffect[], now: number): number {
-  const isAcquiring = ({ phase, attempts }: LeaseState) =>
-    phase === "request" || (phase === "discover" && attempts > 0);
+  const isAcquiring = ({ exchange: { phase, attempts } }: LeaseState) =>
+    phase.name === "request" || (phase.name === "discover" && attempts === 1);
+  const isUnanswered = ({ exchange: { phase, attempts } }: LeaseState) => phase.name === "discover" && attempts > 1;
+  const isBound = ({ status }: LeaseState) => status.type === "bound";
+  // Retransmissions go first, because they decide whether a first DISCOVER may follow.
+  const isFirst = ({ exchange }: LeaseState) => exchange.phase.name === "discover" && exchange.attempts === 0;
+  const isBusy = (): boolean => {
+    const leases = [...state.leases.values()];
+    return leases.some(isAcquiring) && (leases.some(isBound) || !leases.some(isUnanswered));
+  };
+  const order = (left: LeaseState, right: LeaseState) =>
+    Number(isFirst(left)) - Number(isFirst(right)) || left.exchange.dueMs - right.exchange.dueMs;
   let wakeAt = Number.POSITIVE_INFINITY;
-  let isBusy = state.leases.values().some(isAcquiring);
-  for (const [mac, lease] of [...state.leases].sort(([, left], [, right]) => left.dueMs - right.dueMs)) {
-    if (lease.phase === "discover" && lease.attempts === 0 && isBusy && !state.isServerSilent) continue;
-    const isPaced = lease.phase !== "request" && !isLastAttempt(lease);
-    let dueMs = isPaced ? Math.max(lease.dueMs, tokensAvailableAt(state.messageTokens, 1)) : lease.dueMs;
+  for (const [mac, lease] of [...state.leases].sort(([, left], [, right]) => order(left, right))) {
+    const { exchange } = lease;
+    if (isFirst(lease) && isBusy()) break;
+    const isPaced = exchange.phase.name !== "request" && !isLastAttempt(lease);
+    let dueMs = isPaced ? Math.max(exchange.dueMs, tokensAvailableAt(state.messageTokens, 1)) : exchange.dueMs;
     if (now >= dueMs) {
       const [sent, message] = sendNext(lease, draw(state), now);
       state.leases.set(mac, sent);
       send(state, effects, lease.interface.name, message, now);
-      isBusy ||= isAcquiring(sent);
-      dueMs = sent.dueMs;
+      dueMs = sent.exchange.dueMs;
     }
     wakeAt = Math.min(wakeAt, dueMs);
   }
@@ -233,7 +239,7 @@ function send(state: Draft, effects: ClientEffect[], name: string, message: Clie
 function report(state: Draft, effects: ClientEffect[], now: number): number {
   const leases = state.isWatchDown ? [] : [...state.leases.values()];
   const reports = leases.flatMap((lease) => toReport(lease, now) ?? []);
-  const expiryMs = Math.min(...leases.map(({ endMs }) => endMs).filter((endMs) => endMs > now));
+  const expiryMs = Math.min(...leases.map(({ status }) => status.grant?.endMs ?? now).filter((endMs) => endMs > now));
   if (JSON.stringify(reports) === JSON.stringify(state.reports)) return expiryMs;
   const dueMs = state.reportedMs + RENEWAL_REPORT_MS;
   if (now < dueMs && withoutEnds(reports) === withoutEnds(state.reports)) return Math.min(dueMs, expiryMs);

@@ -6,11 +6,20 @@
  * An ACK schedules the next renewal. If "discover" or "request" fails, the machine backs off and starts again. A renewal
  * is always an INIT-REBOOT, because a server would send its reply to any other kind to the node that holds the address.
  */
-import { checkUsable, type Ip, parseIp } from "../../lib/address/ip.ts";
-import { type IpRange, rangeContains } from "../../lib/address/range.ts";
+import { checkUsable, parseIp } from "../../lib/address/ip.ts";
 import type { DhcpLease, DhcpReport, DhcpRequest } from "../../lib/model/dhcp.ts";
 import { backoffMs, jitteredBackoffMs } from "../../lib/rate/backoff.ts";
 import type { ClientMessage, ServerMessage } from "./packet.ts";
+import {
+  afterFailure,
+  type ClientInterface,
+  describeStatus,
+  hasEnded,
+  inherit,
+  isOutsideSubnets,
+  type LeaseStatus,
+  revoke,
+} from "./status.ts";
 
 const ATTEMPTS = 3;
 /** How long a message waits for its reply. dnsmasq pings an address for 3 s before it offers it. */
@@ -21,42 +30,37 @@ const RETRY_BACKOFF = { minMs: 2_000, maxMs: 16_000 };
 const DECLINE_BACKOFF = { minMs: 10_000, maxMs: 3_600_000 };
 /** Frequent renewals restore the leases of a router that has lost them in a reboot. */
 const RENEW_MAX_MS = 300_000;
+/** While the lease has the wrong address. A server applies a new reservation by refusing a renewal. */
+const RENEW_WRONG_MS = 30_000;
 const LEASE_MIN_SECONDS = 10;
 /** An infinite lease is cut to 68 years, which fit in an int32 of the API. */
 const LEASE_MAX_SECONDS = 2 ** 31 - 1;
 
-/** The interface on which a lease is requested. */
-export interface ClientInterface {
-  readonly name: string;
-  /** The connected subnets, and the node's own addresses, of both families. */
-  readonly networks: readonly IpRange[];
-  readonly addresses: readonly string[];
-}
+type Phase =
+  | { readonly name: "renew" | "discover" }
+  /** `address` is what the client requests, which may differ from what the server offered. */
+  | { readonly name: "request"; readonly server: string; readonly address: string; readonly offered: string };
 
-export interface LeaseState {
-  readonly request: DhcpRequest;
-  readonly interface: ClientInterface;
-  /** The latest lease, and when it ends in monotonic time. An inherited lease is counted from the take-over. */
-  readonly lease: DhcpLease | undefined;
-  readonly endMs: number;
-  /** The same end in RFC 3339 format. Undefined unless a server gave the lease to this process. */
-  readonly end: string | undefined;
-  readonly phase: keyof typeof TIMEOUTS_MS;
+export interface Exchange {
+  readonly phase: Phase;
   /** How many messages were sent in this phase, all with `xid`. */
   readonly attempts: number;
   readonly xid: number;
   /** When the next message is due, or the last one times out. */
   readonly dueMs: number;
-  /** Set in the phase "request". */
-  readonly offer?: Pick<DhcpLease, "address" | "server"> | undefined;
+  /** What was wrong with a reply in this phase. It counts only if no better reply follows. */
+  readonly problem?: string;
+}
+
+export interface LeaseState {
+  readonly request: DhcpRequest;
+  readonly interface: ClientInterface;
+  readonly status: LeaseStatus;
+  readonly exchange: Exchange;
   /** The number of back-offs since the last ACK. */
   readonly failures: number;
   /** The number of declines since the controller last accepted an address. */
   readonly declines: number;
-  /** A NAK, unusable reply, ignored REQUEST or decline since the last ACK. Reported if `result` is "failed". */
-  readonly refusal?: string | undefined;
-  /** The result of the last exchange; undefined during the first, and after `reconfirm`. */
-  readonly result?: "bound" | "failed" | undefined;
 }
 
 export function createLeaseState(
@@ -65,9 +69,17 @@ export function createLeaseState(
   now: number,
   lease = request.lease,
 ): LeaseState {
-  const inherited = { lease, endMs: now + (lease?.seconds ?? 0) * 1_000, end: undefined };
-  const first = { phase: lease ? "renew" : "discover", attempts: 0, xid: 0, dueMs: now } as const;
-  return { request, interface: iface, ...inherited, ...first, failures: 0, declines: 0 };
+  const status = { type: "unconfirmed", grant: inherit(lease, now) } as const;
+  const exchange = begin((lease ?? request.requested) ? "renew" : "discover", now);
+  return { request, interface: iface, status, exchange, failures: 0, declines: 0 };
+}
+
+function begin(name: "renew" | "discover", dueMs: number): Exchange {
+  return { phase: { name }, attempts: 0, xid: 0, dueMs };
+}
+
+function wantedAddress({ status, request }: LeaseState): string | undefined {
+  return status.grant?.lease.address ?? request.requested;
 }
 
 export function updateRequest(
@@ -76,77 +88,86 @@ export function updateRequest(
   iface: ClientInterface,
   now: number,
 ): LeaseState {
+  const { status } = before;
   const accepted = request.decline === undefined ? request.lease : undefined;
   // Another node's client got the lease.
-  if (accepted && !before.lease) return { ...createLeaseState(request, iface, now), declines: before.declines };
-  const isBound = before.result === "bound";
-  const isRenamed = request.hostname !== before.request.hostname && isBound && before.attempts === 0;
-  const declines = isBound && accepted?.address === before.lease?.address ? 0 : before.declines;
-  return { ...before, request, interface: iface, declines, dueMs: isRenamed ? now : before.dueMs };
+  if (accepted && !status.grant) return { ...createLeaseState(request, iface, now), declines: before.declines };
+  const state = { ...before, request, interface: iface };
+  if (status.type !== "bound") return state;
+  const { address } = status.grant.lease;
+  const declines = accepted?.address === address ? 0 : before.declines;
+  const isOtherRequested = ![undefined, address, before.request.requested].includes(request.requested);
+  const mustRenew = isOtherRequested || request.hostname !== before.request.hostname;
+  return { ...(mustRenew ? renewNow(state, now) : state), declines };
+}
+
+function renewNow(state: LeaseState, now: number): LeaseState {
+  return state.exchange.attempts === 0 ? { ...state, exchange: { ...state.exchange, dueMs: now } } : state;
 }
 
 /** Renews a bound lease now, and withholds its report until the server has replied. */
 export function reconfirm(state: LeaseState, now: number): LeaseState {
-  if (state.result !== "bound") return state;
-  return { ...state, result: undefined, dueMs: state.attempts === 0 ? now : state.dueMs };
+  const { type, grant } = state.status;
+  return type === "bound" ? { ...renewNow(state, now), status: { type: "unconfirmed", grant } } : state;
 }
 
 /** Call it at `dueMs` or later, unless `isLastAttempt`. */
-export function sendNext(before: LeaseState, random: number, now: number): readonly [LeaseState, ClientMessage] {
-  const { request, phase, attempts, offer, lease } = before;
-  const xid = attempts === 0 && phase !== "request" ? Math.floor(random * 2 ** 32) : before.xid;
-  const type = phase === "discover" ? "discover" : "request";
+export function sendNext(state: LeaseState, random: number, now: number): readonly [LeaseState, ClientMessage] {
+  const { request, exchange } = state;
+  const { phase, attempts } = exchange;
+  const xid = attempts === 0 && phase.name !== "request" ? Math.floor(random * 2 ** 32) : exchange.xid;
+  const type = phase.name === "discover" ? "discover" : "request";
+  const target =
+    phase.name === "request" ? { address: phase.address, server: phase.server } : { address: wantedAddress(state) };
   return [
-    { ...before, xid, attempts: attempts + 1, dueMs: now + TIMEOUTS_MS[phase] },
-    { type, xid, mac: request.mac, hostname: request.hostname, address: lease?.address, ...offer },
+    { ...state, exchange: { ...exchange, xid, attempts: attempts + 1, dueMs: now + TIMEOUTS_MS[phase.name] } },
+    { type, xid, mac: request.mac, hostname: request.hostname, ...target },
   ];
 }
 
-export function isLastAttempt({ attempts }: LeaseState): boolean {
-  return attempts === ATTEMPTS;
+export function isLastAttempt({ exchange }: LeaseState): boolean {
+  return exchange.attempts === ATTEMPTS;
 }
 
-/** Ends a phase whose last message got no reply. */
+/** Ends a phase whose last message got no usable reply. */
 export function timeOut(state: LeaseState, random: number, now: number): LeaseState {
-  const { phase, offer } = state;
-  if (phase === "renew") return enter({ ...state, result: "failed" }, "discover", now);
-  const refusal = state.refusal ?? (offer && `${offer.server} ignored the REQUEST for ${offer.address}`);
-  return backOff({ ...state, refusal }, random, now);
+  const { status, exchange } = state;
+  const { phase, problem } = exchange;
+  if (phase.name === "renew") {
+    // Some servers ignore the renewal of a lease that they refused or do not know, so their silence is no news.
+    const isNews = problem !== undefined || (status.grant !== undefined && status.type !== "refused");
+    return { ...state, status: isNews ? afterFailure(status, problem) : status, exchange: begin("discover", now) };
+  }
+  // A server that offers the client's own address and then says nothing has probably died.
+  const isIgnored = phase.name === "request" && phase.offered !== status.grant?.lease.address;
+  const ignored = isIgnored ? `${phase.server} ignored the REQUEST for ${phase.address}` : undefined;
+  return backOff({ ...state, status: afterFailure(status, problem ?? ignored) }, random, now);
 }
 
 function backOff(state: LeaseState, random: number, now: number): LeaseState {
-  const failed = { ...state, result: "failed", failures: state.failures + 1 } as const;
-  const delayMs = jitteredBackoffMs(RETRY_BACKOFF, state.failures, random);
-  return enter(failed, state.lease ? "renew" : "discover", now + delayMs);
+  const dueMs = now + jitteredBackoffMs(RETRY_BACKOFF, state.failures, random);
+  return {
+    ...state,
+    failures: state.failures + 1,
+    exchange: begin(wantedAddress(state) ? "renew" : "discover", dueMs),
+  };
 }
 
-function enter(state: LeaseState, phase: LeaseState["phase"], dueMs: number): LeaseState {
-  return { ...state, phase, attempts: 0, offer: undefined, dueMs };
+/** Whether the reply belongs to the exchange in progress. */
+export function isExpectedReply(state: LeaseState, reply: ServerMessage): boolean {
+  const { phase, attempts, xid } = state.exchange;
+  if (attempts === 0 || reply.xid !== xid || (reply.type === "offer") !== (phase.name === "discover")) return false;
+  if (phase.name !== "request") return reply.type !== "ack" || reply.address === wantedAddress(state);
+  return reply.server === phase.server && (reply.type === "nak" || reply.address === phase.address);
 }
 
-/** Whether the reply belongs to the exchange in progress, and comes from a server that may decide it. */
-export function isExpectedReply(state: LeaseState, reply: ServerMessage, now: number): boolean {
-  const { phase, attempts, lease, offer } = state;
-  if (attempts === 0 || reply.xid !== state.xid || (reply.type === "offer") !== (phase === "discover")) return false;
-  if (reply.type === "ack" && reply.address !== (offer ?? lease)?.address) return false;
-  if (offer !== undefined) return reply.server === offer.server;
-  if (lease === undefined || reply.server === lease.server) return true;
-  // Every authoritative server sends a NAK for an address that is not its own. After the lease has ended, its server
-  // still has one DISCOVER to itself.
-  return hasEnded(state, now) && (reply.type === "ack" || (reply.type === "offer" && attempts > 1));
-}
-
-/** A lease also ends if the LAN gets another subnet, as with a new router. */
-function hasEnded({ lease, endMs, interface: iface }: LeaseState, now: number): boolean {
-  const ip = parseIp(lease?.address ?? "");
-  return now >= endMs || (ip.ok && isOutsideSubnets(iface, ip.value));
-}
-
-/** False if the interface has no IPv4 subnet, since a pool may name such an interface. */
-function isOutsideSubnets({ networks }: ClientInterface, ip: Ip): boolean {
-  const subnets = networks.filter(({ family, first, last }) => family === 4 && first !== last);
-  const hosts = subnets.map((subnet) => ({ ...subnet, first: subnet.first + 1n, last: subnet.last - 1n }));
-  return hosts.length > 0 && !hosts.some((range) => rangeContains(range, ip));
+/**
+ * Every authoritative server sends a NAK for an address that is not its own. After the lease has ended, its server still
+ * has one DISCOVER to itself.
+ */
+function mayDecide({ status: { grant }, exchange, interface: iface }: LeaseState, reply: ServerMessage, now: number) {
+  if (grant === undefined || reply.server === grant.lease.server || exchange.phase.name === "request") return true;
+  return hasEnded(grant, iface, now) && (reply.type === "ack" || (reply.type === "offer" && exchange.attempts > 1));
 }
 
 /** Takes a reply for which `isExpectedReply` holds. */
@@ -156,29 +177,46 @@ export function applyReply(
   random: number,
   { now, wallMs }: { readonly now: number; readonly wallMs: number },
 ): LeaseState {
-  const { type, address, server, text } = reply;
-  if (type === "nak") {
-    const refused = { ...state, refusal: `${server} sent a NAK${text === "" ? "" : `: ${text}`}` };
-    return state.phase === "renew" ? enter(refused, "discover", now) : backOff(refused, random, now);
-  }
+  const { request, exchange } = state;
+  const { type, address, server } = reply;
+  if (!mayDecide(state, reply, now)) return state;
+  if (type === "nak") return applyNak(state, reply, random, now);
   const problem = findProblem(reply, state.interface);
-  // A better reply may follow.
-  if (problem !== undefined) return { ...state, refusal: `${server} sent an unusable lease: ${problem}` };
-  if (type === "offer")
-    return { ...enter(state, "request", now), offer: { address: addressToRequest(state, reply), server } };
+  if (problem !== undefined)
+    return { ...state, exchange: { ...exchange, problem: `${server} sent an unusable lease: ${problem}` } };
+  if (type === "offer") {
+    const phase = { name: "request", server, address: addressToRequest(state, reply), offered: address } as const;
+    return { ...state, exchange: { phase, attempts: 0, xid: exchange.xid, dueMs: now } };
+  }
   const seconds = Math.min(reply.seconds, LEASE_MAX_SECONDS);
   const end = new Date(wallMs + seconds * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
-  const bound = { ...state, lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
-  const dueMs = now + Math.min(seconds * 500, RENEW_MAX_MS);
-  return enter({ ...bound, result: "bound", failures: 0, refusal: undefined }, "renew", dueMs);
+  const grant = { lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
+  const isWrong = (request.requested ?? address) !== address;
+  const dueMs = now + Math.min(seconds * 500, isWrong ? RENEW_WRONG_MS : RENEW_MAX_MS);
+  return { ...state, status: { type: "bound", grant }, failures: 0, exchange: begin("renew", dueMs) };
+}
+
+function applyNak(state: LeaseState, { server, text }: ServerMessage, random: number, now: number): LeaseState {
+  const { status, exchange } = state;
+  const { phase } = exchange;
+  // Without a lease, any server may have the requested address, so the others get the rest of this attempt.
+  if (status.grant === undefined && phase.name === "renew")
+    return { ...state, exchange: { ...exchange, attempts: ATTEMPTS } };
+  const detail = `${server} sent a NAK${text === "" ? "" : `: ${text}`}`;
+  const isForLease = phase.name !== "request" || phase.address === status.grant?.lease.address;
+  const refused = { ...state, status: isForLease ? revoke(status.grant, detail) : afterFailure(status, detail) };
+  const isOwnOffer = phase.name === "request" && phase.address === phase.offered;
+  return isOwnOffer ? backOff(refused, random, now) : { ...refused, exchange: begin("discover", now) };
 }
 
 /**
- * Requests the old address, whatever its server offers, until that server has refused it. A dnsmasq that has lost its
- * leases offers another address if the old one replies to a ping, which a Service's address may do, but still grants it.
+ * Requests the wanted address, whatever the server offers, until it has refused. A dnsmasq that has lost its leases
+ * offers another address if the old one replies to a ping, which a Service's address may do, but still grants it.
  */
-function addressToRequest({ lease, refusal }: LeaseState, offer: ServerMessage): string {
-  return refusal === undefined && offer.server === lease?.server ? lease.address : offer.address;
+function addressToRequest(state: LeaseState, offer: ServerMessage): string {
+  const { status } = state;
+  const mayGrantIt = !("detail" in status) && (status.grant?.lease.server ?? offer.server) === offer.server;
+  return (mayGrantIt && wantedAddress(state)) || offer.address;
 }
 
 function findProblem({ type, address, server, seconds }: ServerMessage, iface: ClientInterface): string | undefined {
@@ -191,26 +229,25 @@ function findProblem({ type, address, server, seconds }: ServerMessage, iface: C
   return type === "ack" && seconds < LEASE_MIN_SECONDS ? `it lasts less than ${LEASE_MIN_SECONDS} s` : undefined;
 }
 
-export function mustDecline({ request, lease, end }: LeaseState): boolean {
-  return end !== undefined && request.decline === lease?.address;
+/** The lease that the controller has asked this client to decline. */
+export function leaseToDecline({ request, status: { grant } }: LeaseState): DhcpLease | undefined {
+  return grant?.end !== undefined && request.decline === grant.lease.address ? grant.lease : undefined;
 }
 
-/** Call it if `mustDecline`. The next DISCOVER asks for the address that the Service still has, if any. */
+/** Call it if there is a `leaseToDecline`. The next DISCOVER asks for the address that the Service still has, if any. */
 export function decline(state: LeaseState, now: number): LeaseState {
-  const { request, declines } = state;
-  const lease = request.lease?.address === request.decline ? undefined : request.lease;
-  const refusal = `Berth declined ${request.decline}`;
-  const declined = { ...state, lease, end: undefined, result: "failed", refusal, declines: declines + 1 } as const;
-  return enter(declined, "discover", now + backoffMs(DECLINE_BACKOFF, declines));
+  const { request, declines, failures } = state;
+  const kept = inherit(request.lease?.address === request.decline ? undefined : request.lease, now);
+  const status = revoke(kept, `Berth declined ${request.decline}`);
+  const exchange = begin("discover", now + backoffMs(DECLINE_BACKOFF, declines));
+  return { ...state, status, exchange, failures: failures + 1, declines: declines + 1 };
 }
 
-/** Returns undefined while there is no `result`. */
-export function toReport(state: LeaseState, now: number): DhcpReport | undefined {
-  const { request, result, refusal, lease, end } = state;
-  if (result === undefined) return undefined;
-  const report = { mac: request.mac, interface: state.interface.name, ...(end === undefined ? {} : { lease, end }) };
-  if (result === "bound") return { ...report, state: "Bound" };
-  if (refusal !== undefined) return { ...report, state: "Refused", detail: refusal };
-  if (lease === undefined) return { ...report, state: "NoOffer" };
-  return { ...report, state: hasEnded(state, now) ? "Expired" : "NoReply" };
+/** Returns undefined while the result is open. That includes the DISCOVER after a NAK, which normally gets a lease. */
+export function toReport(
+  { request, status, failures, interface: iface }: LeaseState,
+  now: number,
+): DhcpReport | undefined {
+  const description = "detail" in status && failures === 0 ? undefined : describeStatus(status, iface, now);
+  return description && { mac: request.mac, interface: iface.name, ...description };
 }

@@ -14,8 +14,8 @@ import type { Protocol } from "../../protocol.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
 import { type ClientInput, type ClientState, createClient, expectsReply, stepClient, withoutEnds } from "../client.ts";
-import type { ClientInterface } from "../lease.ts";
 import type { ServerMessage } from "../packet.ts";
+import type { ClientInterface } from "../status.ts";
 import type { DhcpSocket, openDhcpSocket } from "./socket.ts";
 
 /** The roles are recomputed after a step of layer 2, which makes at least one a second, but no more often than this. */
@@ -156,9 +156,9 @@ export class DhcpRunner implements Protocol {
   }
 
   #onReply(name: string, reply: ServerMessage): void {
-    const { clock, log } = this.#options;
+    const { log } = this.#options;
     if (!this.#client?.leases.has(reply.mac)) return;
-    const isExpected = expectsReply(this.#client, name, reply, clock.monotonicMs());
+    const isExpected = expectsReply(this.#client, name, reply);
     log.debug({ interface: name, ...reply, isExpected }, "Received a DHCP message");
     if (isExpected) this.#step({ type: "reply", interface: name, reply });
   }

@@ -109,7 +109,7 @@ test("retries a socket that failed to open, and reopens it on a recreated interf
   expect([lan.sockets.size, lan.time.pending]).toEqual([0, 0]);
 });
 
-test("sends one DISCOVER at a time, unless the server is silent", async () => {
+test("sends one DISCOVER at a time, and does not wait for a lease that the server ignores", async () => {
   const lan = new FakeLan();
   await lan.request(...manyRequests(5, false));
   await lan.run(3);
@@ -117,7 +117,14 @@ test("sends one DISCOVER at a time, unless the server is silent", async () => {
   lan.reply(lan.sent[1] as ClientMessage);
   expect(lan.takeTypes()).toBe("discover request discover");
   await lan.run(4);
-  expect(new Set(lan.sent.map(({ mac }) => mac)).size).toBe(4);
+  expect(new Set(lan.sent.map(({ mac }) => mac)).size).toBe(2);
+});
+
+test("sends all DISCOVERs once the first has gone unanswered", async () => {
+  const lan = new FakeLan();
+  await lan.request(...manyRequests(5, false));
+  await lan.run(4);
+  expect(new Set(lan.sent.map(({ mac }) => mac)).size).toBe(5);
 });
 
 longTest("renews 256 leases within 25 s at ten messages a second, and then batches its reports", async () => {
