@@ -175,5 +175,5 @@ export class DhcpReconciler {
 function stateOf({ vip }: ListedLease): (typeof LEASE_STATES)[number] {
   if (vip === undefined) return "pending";
   const { status = "True", reason } = findCondition(vip.conditions, LEASED_CONDITION) ?? {};
-  return status !== "True" ? "unleased" : reason === "NoReply" ? "unrenewed" : "leased";
+  return status !== "True" ? "unleased" : reason === "NoReply" || reason === "OtherServer" ? "unrenewed" : "leased";
 }

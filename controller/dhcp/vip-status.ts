@@ -59,7 +59,7 @@ function reportedStatus({ address }: VirtualIP, report: NodeDhcpReport): JsonObj
 
 /** Undefined if the Services are about to move to another address. */
 function leasedCondition(
-  { address, pool, meta }: VirtualIP,
+  { address, pool, meta, dhcp }: VirtualIP,
   mac: string,
   report: NodeDhcpReport | undefined,
   allocations: Allocations,
@@ -83,10 +83,21 @@ function leasedCondition(
       `The DHCP server leased ${formatIp(leased)} to ${formatLeaseMac(mac)}, but ${cause}`,
     );
   }
-  const { state, detail = "no reason given" } = report;
-  if (state === "Bound") return { type, status: "True", reason: state, message: `The DHCP server granted ${lease}` };
-  if (state === "NoReply" && (report.lease?.address ?? address) === address)
-    return { type, status: "True", reason: state, message: `The DHCP server does not reply to renewals of ${lease}` };
+  const { state, detail = "no reason given", otherServer } = report;
+  const server = report.lease?.server ?? dhcp?.server;
+  if (state === "Bound") {
+    const message =
+      otherServer === undefined
+        ? `The DHCP server granted ${lease}`
+        : `The DHCP server ${otherServer} extended ${lease}, because ${server} does not reply`;
+    return { type, status: "True", reason: state, message };
+  }
+  if (state === "NoReply" && (report.lease?.address ?? address) === address) {
+    if (otherServer === undefined)
+      return { type, status: "True", reason: state, message: `The DHCP server does not reply to renewals of ${lease}` };
+    const message = `The DHCP server ${server} does not reply, and ${otherServer} does not extend ${lease}. Berth accepts no other address from it until the lease ends. If it is your new server, reserve ${address} on it`;
+    return { type, status: "True", reason: "OtherServer", message };
+  }
   if (state === "Refused") return notLeased(state, `The DHCP server did not renew ${lease}: ${detail}`);
   const reason = state === "NoOffer" ? state : "Expired";
   return notLeased(reason, `No DHCP server replies, and ${lease} has ended`);

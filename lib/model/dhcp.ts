@@ -77,6 +77,8 @@ const REPORT_FIELDS = {
   lease: field.optionalObject(LEASE_FIELDS),
   /** When that lease ends, by the node's clock, in RFC 3339 format. For display only. */
   end: field.text,
+  /** In state Bound, a server that has extended the lease in place of its own. Otherwise one whose replies are ignored. */
+  otherServer: field.omitEmpty(ipv4),
   /** Why the state is Refused. It may quote the server, in printable ASCII. */
   detail: field.omitEmpty(field.text),
 };

@@ -26,7 +26,7 @@ import {
   updateRequest,
 } from "./lease.ts";
 import type { ClientMessage, ServerMessage } from "./packet.ts";
-import type { ClientInterface } from "./status.ts";
+import { type ClientInterface, grantAt, latestLease } from "./status.ts";
 
 /** Renews 256 leases in 25 s after a take-over. */
 const MESSAGES_PER_SECOND = 10;
@@ -150,7 +150,9 @@ function applyRequests(state: Draft, input: Extract<ClientInput, { type: "reques
     const { phase } = exchange;
     // The server may already have granted the offer.
     const held =
-      phase.name === "request" ? { address: phase.address, server: phase.server, seconds: 0 } : status.grant?.lease;
+      phase.name === "request"
+        ? { address: phase.address, server: phase.server, seconds: 0 }
+        : status.grant && latestLease(status.grant);
     if (held !== undefined && !listed.has(mac))
       state.releases.set(mac, { interface: iface.name, lease: held, untilMs: now + RELEASE_WAIT_MS });
   }
@@ -239,7 +241,11 @@ function send(state: Draft, effects: ClientEffect[], name: string, message: Clie
 function report(state: Draft, effects: ClientEffect[], now: number): number {
   const leases = state.isWatchDown ? [] : [...state.leases.values()];
   const reports = leases.flatMap((lease) => toReport(lease, now) ?? []);
-  const expiryMs = Math.min(...leases.map(({ status }) => status.grant?.endMs ?? now).filter((endMs) => endMs > now));
+  const expiryMs = Math.min(
+    ...leases
+      .map(({ status }) => (status.grant ? grantAt(status.grant, now).endMs : now))
+      .filter((endMs) => endMs > now),
+  );
   if (JSON.stringify(reports) === JSON.stringify(state.reports)) return expiryMs;
   const dueMs = state.reportedMs + RENEWAL_REPORT_MS;
   if (now < dueMs && withoutEnds(reports) === withoutEnds(state.reports)) return Math.min(dueMs, expiryMs);

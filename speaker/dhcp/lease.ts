@@ -14,10 +14,12 @@ import {
   afterFailure,
   type ClientInterface,
   describeStatus,
+  grantAt,
   hasEnded,
   inherit,
   isOutsideSubnets,
   type LeaseStatus,
+  latestLease,
   revoke,
 } from "./status.ts";
 
@@ -50,6 +52,8 @@ export interface Exchange {
   readonly dueMs: number;
   /** What was wrong with a reply in this phase. It counts only if no better reply follows. */
   readonly problem?: string;
+  /** A server whose reply was ignored since the renewal began. */
+  readonly otherServer?: string | undefined;
 }
 
 export interface LeaseState {
@@ -132,16 +136,18 @@ export function isLastAttempt({ exchange }: LeaseState): boolean {
 /** Ends a phase whose last message got no usable reply. */
 export function timeOut(state: LeaseState, random: number, now: number): LeaseState {
   const { status, exchange } = state;
-  const { phase, problem } = exchange;
+  const { phase, problem, otherServer } = exchange;
   if (phase.name === "renew") {
     // Some servers ignore the renewal of a lease that they refused or do not know, so their silence is no news.
     const isNews = problem !== undefined || (status.grant !== undefined && status.type !== "refused");
-    return { ...state, status: isNews ? afterFailure(status, problem) : status, exchange: begin("discover", now) };
+    const known = otherServer ?? (status.type === "unanswered" ? status.otherServer : undefined);
+    const next = isNews ? afterFailure(status, problem, known) : status;
+    return { ...state, status: next, exchange: { ...begin("discover", now), otherServer } };
   }
   // A server that offers the client's own address and then says nothing has probably died.
   const isIgnored = phase.name === "request" && phase.offered !== status.grant?.lease.address;
   const ignored = isIgnored ? `${phase.server} ignored the REQUEST for ${phase.address}` : undefined;
-  return backOff({ ...state, status: afterFailure(status, problem ?? ignored) }, random, now);
+  return backOff({ ...state, status: afterFailure(status, problem ?? ignored, otherServer) }, random, now);
 }
 
 function backOff(state: LeaseState, random: number, now: number): LeaseState {
@@ -162,12 +168,20 @@ export function isExpectedReply(state: LeaseState, reply: ServerMessage): boolea
 }
 
 /**
- * Every authoritative server sends a NAK for an address that is not its own. After the lease has ended, its server still
- * has one DISCOVER to itself.
+ * The lease's own server has the first message of each phase to itself. After that, another may extend the lease. It may
+ * move the lease only after its end, and never revokes it: every authoritative server refuses addresses that are not its
+ * own.
  */
-function mayDecide({ status: { grant }, exchange, interface: iface }: LeaseState, reply: ServerMessage, now: number) {
-  if (grant === undefined || reply.server === grant.lease.server || exchange.phase.name === "request") return true;
-  return hasEnded(grant, iface, now) && (reply.type === "ack" || (reply.type === "offer" && exchange.attempts > 1));
+function mayDecide({ status, exchange, interface: iface }: LeaseState, reply: ServerMessage, now: number): boolean {
+  const grant = status.grant && grantAt(status.grant, now);
+  if (grant === undefined || reply.server === grant.lease.server) return true;
+  const isOffered = exchange.phase.name === "request";
+  const isOwnServerSilent = isOffered || exchange.attempts > 1;
+  if (hasEnded(grant, iface, now))
+    return isOffered || reply.type === "ack" || (reply.type === "offer" && isOwnServerSilent);
+  return (
+    isOwnServerSilent && reply.type !== "nak" && reply.address === grant.lease.address && status.type !== "revoked"
+  );
 }
 
 /** Takes a reply for which `isExpectedReply` holds. */
@@ -179,18 +193,21 @@ export function applyReply(
 ): LeaseState {
   const { request, exchange } = state;
   const { type, address, server } = reply;
-  if (!mayDecide(state, reply, now)) return state;
+  if (!mayDecide(state, reply, now)) return { ...state, exchange: { ...exchange, otherServer: server } };
   if (type === "nak") return applyNak(state, reply, random, now);
   const problem = findProblem(reply, state.interface);
   if (problem !== undefined)
     return { ...state, exchange: { ...exchange, problem: `${server} sent an unusable lease: ${problem}` } };
   if (type === "offer") {
-    const phase = { name: "request", server, address: addressToRequest(state, reply), offered: address } as const;
+    const phase = { name: "request", server, address: addressToRequest(state, reply, now), offered: address } as const;
     return { ...state, exchange: { phase, attempts: 0, xid: exchange.xid, dueMs: now } };
   }
   const seconds = Math.min(reply.seconds, LEASE_MAX_SECONDS);
   const end = new Date(wallMs + seconds * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
-  const grant = { lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
+  const granted = { lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
+  const held = state.status.grant && grantAt(state.status.grant, now);
+  const isExtension = held !== undefined && held.lease.server !== server && !hasEnded(held, state.interface, now);
+  const grant = isExtension ? { ...held, extension: granted } : granted;
   const isWrong = (request.requested ?? address) !== address;
   const dueMs = now + Math.min(seconds * 500, isWrong ? RENEW_WRONG_MS : RENEW_MAX_MS);
   return { ...state, status: { type: "bound", grant }, failures: 0, exchange: begin("renew", dueMs) };
@@ -213,9 +230,10 @@ function applyNak(state: LeaseState, { server, text }: ServerMessage, random: nu
  * Requests the wanted address, whatever the server offers, until it has refused. A dnsmasq that has lost its leases
  * offers another address if the old one replies to a ping, which a Service's address may do, but still grants it.
  */
-function addressToRequest(state: LeaseState, offer: ServerMessage): string {
+function addressToRequest(state: LeaseState, offer: ServerMessage, now: number): string {
   const { status } = state;
-  const mayGrantIt = !("detail" in status) && (status.grant?.lease.server ?? offer.server) === offer.server;
+  const mayGrantIt =
+    !("detail" in status) && (!status.grant || grantAt(status.grant, now).lease.server === offer.server);
   return (mayGrantIt && wantedAddress(state)) || offer.address;
 }
 
@@ -231,7 +249,8 @@ function findProblem({ type, address, server, seconds }: ServerMessage, iface: C
 
 /** The lease that the controller has asked this client to decline. */
 export function leaseToDecline({ request, status: { grant } }: LeaseState): DhcpLease | undefined {
-  return grant?.end !== undefined && request.decline === grant.lease.address ? grant.lease : undefined;
+  const isGranted = grant !== undefined && (grant.extension ?? grant).end !== undefined;
+  return isGranted && request.decline === grant.lease.address ? latestLease(grant) : undefined;
 }
 
 /** Call it if there is a `leaseToDecline`. The next DISCOVER asks for the address that the Service still has, if any. */

@@ -17,13 +17,19 @@ export interface Grant {
   readonly endMs: number;
   /** The same end in RFC 3339 format. Undefined for an inherited lease. */
   readonly end?: string;
+  /**
+   * Another server's grant of the same address, as from a failover partner or a server that has moved. It takes this
+   * one's place only at `endMs`. Until then, a host that forges an ACK gains no right to move or revoke the lease.
+   */
+  readonly extension?: Grant;
 }
 
 export type LeaseStatus =
   /** The first exchange has not ended, or the lease is being reconfirmed. */
   | { readonly type: "unconfirmed"; readonly grant: Grant | undefined }
   | { readonly type: "bound"; readonly grant: Grant }
-  | { readonly type: "unanswered"; readonly grant: Grant | undefined }
+  /** `otherServer` replied, but had no right to decide. */
+  | { readonly type: "unanswered"; readonly grant: Grant | undefined; readonly otherServer: string | undefined }
   /** The last exchange gave no usable lease, so the client takes any offer. The next exchange replaces this status. */
   | { readonly type: "refused"; readonly grant: Grant | undefined; readonly detail: string }
   /** The server has taken the address back, so the client takes any offer. Only an ACK replaces this status. */
@@ -33,15 +39,26 @@ export function inherit(lease: DhcpLease | undefined, now: number): Grant | unde
   return lease && { lease, endMs: now + lease.seconds * 1_000 };
 }
 
+export function grantAt(grant: Grant, now: number): Grant {
+  return now >= grant.endMs ? (grant.extension ?? grant) : grant;
+}
+
+/** The lease as the server that last acknowledged it knows it. */
+export function latestLease(grant: Grant): DhcpLease {
+  return (grant.extension ?? grant).lease;
+}
+
 export function revoke(grant: Grant | undefined, detail: string): LeaseStatus {
   return grant === undefined ? { type: "refused", grant, detail } : { type: "revoked", grant, detail };
 }
 
 /** The status after an exchange without an ACK. `problem` is undefined if no server replied. */
-export function afterFailure(status: LeaseStatus, problem: string | undefined): LeaseStatus {
+export function afterFailure(status: LeaseStatus, problem: string | undefined, otherServer?: string): LeaseStatus {
   if (status.type === "revoked") return { ...status, detail: problem ?? status.detail };
   const { grant } = status;
-  return problem === undefined ? { type: "unanswered", grant } : { type: "refused", grant, detail: problem };
+  return problem === undefined
+    ? { type: "unanswered", grant, otherServer }
+    : { type: "refused", grant, detail: problem };
 }
 
 /** A lease also ends if the LAN gets another subnet, as with a new router. */
@@ -61,10 +78,13 @@ type Description = Omit<DhcpReport, "mac" | "interface">;
 
 export function describeStatus(status: LeaseStatus, iface: ClientInterface, now: number): Description | undefined {
   if (status.type === "unconfirmed") return undefined;
-  const { grant } = status;
-  const granted = grant?.end === undefined ? {} : { lease: grant.lease, end: grant.end };
+  const grant = status.grant && grantAt(status.grant, now);
+  const longest = grant?.extension && grant.extension.endMs > grant.endMs ? grant.extension : grant;
+  const end = longest?.end ?? grant?.extension?.end;
+  const granted = grant === undefined || end === undefined ? {} : { lease: grant.lease, end };
   if ("detail" in status) return { ...granted, state: "Refused", detail: status.detail };
   if (grant === undefined) return { state: "NoOffer" };
-  if (status.type === "bound" && now < grant.endMs) return { ...granted, state: "Bound" };
-  return { ...granted, state: hasEnded(grant, iface, now) ? "Expired" : "NoReply" };
+  const otherServer = status.type === "bound" ? grant.extension?.lease.server : status.otherServer;
+  if (status.type === "bound" && now < grant.endMs) return { ...granted, state: "Bound", otherServer };
+  return { ...granted, state: hasEnded(grant, iface, now) ? "Expired" : "NoReply", otherServer };
 }
