@@ -75,10 +75,12 @@ const REPORT_FIELDS = {
   state: field.required(field.oneOf("Bound", "NoOffer", "Refused", "NoReply", "Expired")),
   /** The latest lease that a server gave this process. */
   lease: field.optionalObject(LEASE_FIELDS),
-  /** When that lease ends, by the node's clock, in RFC 3339 format. For display only. */
+  /** When that lease ends, by the node's clock, in RFC 3339 format. Used to tell whether it has ended if no client knows. */
   end: field.text,
   /** In state Bound, a server that has extended the lease in place of its own. Otherwise one whose replies are ignored. */
   otherServer: field.omitEmpty(ipv4),
+  /** Set if the client has declined this lease's address before. It does not do so again. */
+  wasDeclined: field.boolean,
   /** Why the state is Refused. It may quote the server, in printable ASCII. */
   detail: field.omitEmpty(field.text),
 };

@@ -30,6 +30,7 @@ const TIMEOUTS_MS = { renew: 3_000, discover: 4_000, request: 3_000 };
 const RETRY_BACKOFF = { minMs: 2_000, maxMs: 16_000 };
 /** RFC 2131 section 3.1 sets the minimum. */
 const DECLINE_BACKOFF = { minMs: 10_000, maxMs: 3_600_000 };
+const DECLINED_MAX = 16;
 /** Frequent renewals restore the leases of a router that has lost them in a reboot. */
 const RENEW_MAX_MS = 300_000;
 /** While the lease has the wrong address. A server applies a new reservation by refusing a renewal. */
@@ -63,8 +64,11 @@ export interface LeaseState {
   readonly exchange: Exchange;
   /** The number of back-offs since the last ACK. */
   readonly failures: number;
-  /** The number of declines since the controller last accepted an address. */
-  readonly declines: number;
+  /**
+   * The last DECLINED_MAX addresses declined since the controller accepted another. Some servers lease such an address
+   * again. The client then keeps it, because declining it once more would only repeat that.
+   */
+  readonly declined: readonly string[];
 }
 
 export function createLeaseState(
@@ -75,7 +79,7 @@ export function createLeaseState(
 ): LeaseState {
   const status = { type: "unconfirmed", grant: inherit(lease, now) } as const;
   const exchange = begin((lease ?? request.requested) ? "renew" : "discover", now);
-  return { request, interface: iface, status, exchange, failures: 0, declines: 0 };
+  return { request, interface: iface, status, exchange, failures: 0, declined: [] };
 }
 
 function begin(name: "renew" | "discover", dueMs: number): Exchange {
@@ -95,14 +99,14 @@ export function updateRequest(
   const { status } = before;
   const accepted = request.decline === undefined ? request.lease : undefined;
   // Another node's client got the lease.
-  if (accepted && !status.grant) return { ...createLeaseState(request, iface, now), declines: before.declines };
+  if (accepted && !status.grant) return { ...createLeaseState(request, iface, now), declined: before.declined };
   const state = { ...before, request, interface: iface };
   if (status.type !== "bound") return state;
   const { address } = status.grant.lease;
-  const declines = accepted?.address === address ? 0 : before.declines;
+  const declined = accepted?.address === address ? [] : before.declined;
   const isOtherRequested = ![undefined, address, before.request.requested].includes(request.requested);
   const mustRenew = isOtherRequested || request.hostname !== before.request.hostname;
-  return { ...(mustRenew ? renewNow(state, now) : state), declines };
+  return { ...(mustRenew ? renewNow(state, now) : state), declined };
 }
 
 function renewNow(state: LeaseState, now: number): LeaseState {
@@ -208,7 +212,7 @@ export function applyReply(
   const held = state.status.grant && grantAt(state.status.grant, now);
   const isExtension = held !== undefined && held.lease.server !== server && !hasEnded(held, state.interface, now);
   const grant = isExtension ? { ...held, extension: granted } : granted;
-  const isWrong = (request.requested ?? address) !== address;
+  const isWrong = (request.requested ?? address) !== address || state.declined.includes(address);
   const dueMs = now + Math.min(seconds * 500, isWrong ? RENEW_WRONG_MS : RENEW_MAX_MS);
   return { ...state, status: { type: "bound", grant }, failures: 0, exchange: begin("renew", dueMs) };
 }
@@ -248,25 +252,29 @@ function findProblem({ type, address, server, seconds }: ServerMessage, iface: C
 }
 
 /** The lease that the controller has asked this client to decline. */
-export function leaseToDecline({ request, status: { grant } }: LeaseState): DhcpLease | undefined {
+export function leaseToDecline({ request, declined, status: { grant } }: LeaseState): DhcpLease | undefined {
   const isGranted = grant !== undefined && (grant.extension ?? grant).end !== undefined;
-  return isGranted && request.decline === grant.lease.address ? latestLease(grant) : undefined;
+  return isGranted && request.decline === grant.lease.address && !declined.includes(request.decline)
+    ? latestLease(grant)
+    : undefined;
 }
 
 /** Call it if there is a `leaseToDecline`. The next DISCOVER asks for the address that the Service still has, if any. */
 export function decline(state: LeaseState, now: number): LeaseState {
-  const { request, declines, failures } = state;
+  const { request, failures } = state;
   const kept = inherit(request.lease?.address === request.decline ? undefined : request.lease, now);
   const status = revoke(kept, `Berth declined ${request.decline}`);
-  const exchange = begin("discover", now + backoffMs(DECLINE_BACKOFF, declines));
-  return { ...state, status, exchange, failures: failures + 1, declines: declines + 1 };
+  const exchange = begin("discover", now + backoffMs(DECLINE_BACKOFF, state.declined.length));
+  const declined = [...state.declined, request.decline ?? ""].slice(-DECLINED_MAX);
+  return { ...state, status, exchange, failures: failures + 1, declined };
 }
 
 /** Returns undefined while the result is open. That includes the DISCOVER after a NAK, which normally gets a lease. */
 export function toReport(
-  { request, status, failures, interface: iface }: LeaseState,
+  { request, status, failures, declined, interface: iface }: LeaseState,
   now: number,
 ): DhcpReport | undefined {
   const description = "detail" in status && failures === 0 ? undefined : describeStatus(status, iface, now);
-  return description && { mac: request.mac, interface: iface.name, ...description };
+  const wasDeclined = declined.includes(description?.lease?.address ?? "") || undefined;
+  return description && { mac: request.mac, interface: iface.name, ...description, wasDeclined };
 }

@@ -51,11 +51,17 @@ export function leaseOf(context: PlanContext, service: Service, address: Current
 /** Why the Services on `current` do not move to the address that the server now leases, or undefined if they do. */
 export function explainStay(allocations: Allocations, lease: LeaseNeed, current: Ip, leased: Ip): string | undefined {
   const reason = declineReason(allocations, lease, leased);
-  if (reason !== undefined) return `that address is ${reason}`;
+  if (reason !== undefined) return explainDecline(allocations, lease.mac, reason);
   if (findDhcpPool(allocations, lease.pool) === undefined) return `IPPool "${lease.pool}" no longer uses DHCP`;
   const requesters = allocations.requesters.get(virtualIpName(current));
   const requester = claimsOn(allocations, current).find(({ key }) => requesters?.has(key));
   return requester && `${requester.key} requests ${formatIp(current)}`;
+}
+
+function explainDecline({ dhcp }: Allocations, mac: string, reason: string): string {
+  return dhcp.reports.get(mac)?.wasDeclined === true
+    ? `that address is ${reason}. It did so again after Berth declined the address. Reserve another address for ${formatLeaseMac(mac)} on the server`
+    : `that address is ${reason}. Berth declines it and asks for another`;
 }
 
 /** Whether the address is leased under a MAC that the Service should no longer have. */
@@ -116,7 +122,7 @@ export function allocateLease(
   const ip = boundAddress(allocations, mac);
   const reason = ip && declineReason(allocations, need, ip);
   if (ip !== undefined && reason !== undefined) {
-    const message = `The DHCP server leased ${formatIp(ip)} to ${formatLeaseMac(mac)}, but that address is ${reason}. Berth declines it and asks for another`;
+    const message = `The DHCP server leased ${formatIp(ip)} to ${formatLeaseMac(mac)}, but ${explainDecline(allocations, mac, reason)}`;
     return { need, problem: { reason: "LeaseRefused", message } };
   }
   const address = ip && takeAddress(context, service, pool, mac, ip);

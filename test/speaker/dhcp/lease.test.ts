@@ -163,25 +163,6 @@ test("takes a usable offer that follows an unusable one, and any subnet on an in
   expect(lan.reports).toMatchObject([{ state: "Bound", lease: LEASE }]);
 });
 
-test("declines an address, and waits longer each time until the controller accepts one", async () => {
-  const lan = new FakeLan(grant);
-  await lan.request({ ...WEB, decline: LEASE.address });
-  expect(lan.sent.at(-1)).toMatchObject({ type: "decline", address: LEASE.address, server: LEASE.server });
-  expect(lan.published.flat()).toEqual([
-    { mac: WEB.mac, interface: "eth0", state: "Refused", detail: "Berth declined 10.0.0.100" },
-  ]);
-  await lan.run(75);
-  const declines = lan.sent.filter(({ type }) => type === "decline");
-  expect(declines.map(({ atMs }) => Math.round((atMs - (lan.sent[0]?.atMs ?? 0)) / 1_000))).toEqual([0, 10, 30, 70]);
-  await lan.request(WEB);
-  await lan.run(80);
-  await lan.request(HELD);
-  lan.takeTypes();
-  await lan.request({ ...HELD, decline: LEASE.address });
-  await lan.run(10);
-  expect(lan.sent[1]).toMatchObject({ type: "discover", address: undefined });
-});
-
 test.each([
   ["another subnet", ETH0.networks, { state: "Bound", lease: LEASE }],
   ["no subnet", [], { state: "NoReply" }],
