@@ -19,7 +19,7 @@ import type { LeaseTracker } from "../leases/tracker.ts";
 import * as metrics from "../metrics.ts";
 import { combineReports } from "./reports.ts";
 import { planRequests } from "./requests.ts";
-import { planLeaseStatus } from "./vip-status.ts";
+import { leaseLeftMs, planLeaseStatus } from "./vip-status.ts";
 
 /** Long enough for another speaker to take over the client, and for its first renewal to time out. */
 const REPORT_WAIT_MS = 30_000;
@@ -133,7 +133,9 @@ export class DhcpReconciler {
       // After a conflict, the watch delivers the newer version, which causes another reconcile.
       if (BerthError.from(thrown).code !== "conflict") throw thrown;
     }
-    return DONE;
+    const report = vip.dhcp && allocations.dhcp.reports.get(vip.dhcp.mac);
+    const leftMs = report?.state === "Bound" ? 0 : leaseLeftMs(vip, report, clock.wallMs());
+    return leftMs > 0 ? { type: "requeue", afterMs: Math.min(leftMs, REPORT_WAIT_MS) } : DONE;
   }
 
   #readReports(): void {

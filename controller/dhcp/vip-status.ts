@@ -3,6 +3,7 @@ import { formatIp } from "../../lib/address/ip.ts";
 import {
   conditionJson,
   type DesiredCondition,
+  findCondition,
   isConditionUpToDate,
   stampCondition,
   withCondition,
@@ -21,9 +22,15 @@ import { boundAddress } from "../ipam/rules/dhcp-rules.ts";
 const MAX_END_LENGTH = 64;
 const MAX_INTERFACE_LENGTH = 32;
 
+/** Until the end that a client last reported; NaN if none has. This compares two nodes' clocks, so an ACK overrides it. */
+export function leaseLeftMs(vip: VirtualIP, report: NodeDhcpReport | undefined, wallMs: number): number {
+  const end = report?.lease?.address === vip.address ? report.end : vip.dhcpStatus?.leaseEnd;
+  return Date.parse(end ?? "") - wallMs;
+}
+
 /**
  * Returns the status for a merge patch, or undefined if nothing needs to be written. Without a report, the status stays
- * as it is until `isReportOverdue`.
+ * as it is until `isReportOverdue`, except that it is not True after the lease's end.
  */
 export function planLeaseStatus(
   vip: VirtualIP,
@@ -40,8 +47,13 @@ export function planLeaseStatus(
   }
   const { mac } = vip.dhcp;
   const report = allocations.dhcp.reports.get(mac);
-  if (report === undefined && !isReportOverdue) return undefined;
-  const desired = leasedCondition(vip, mac, report, allocations);
+  const leftMs = leaseLeftMs(vip, report, wallMs);
+  const before = findCondition(vip.conditions, LEASED_CONDITION);
+  if (report === undefined && !isReportOverdue && !(before?.status === "True" && leftMs <= 0)) return undefined;
+  // A client that has taken over knows nothing of an earlier refusal, so its silence does not undo one.
+  const isNoNews = report?.state === "NoReply" && report.lease === undefined && leftMs > 0;
+  const desired =
+    isNoNews && before?.status === "False" ? before : leasedCondition(vip, mac, report, allocations, leftMs);
   if (desired === undefined) return undefined;
   const stored = fieldsJson(DHCP_STATUS_FIELDS, vip.dhcpStatus ?? {});
   const dhcp = { ...stored, ...(report && reportedStatus(vip, report)) };
@@ -63,6 +75,7 @@ function leasedCondition(
   mac: string,
   report: NodeDhcpReport | undefined,
   allocations: Allocations,
+  leftMs: number,
 ): DesiredCondition | undefined {
   const type = LEASED_CONDITION;
   const lease = `the lease of ${address} for ${formatLeaseMac(mac)}`;
@@ -92,13 +105,15 @@ function leasedCondition(
         : `The DHCP server ${otherServer} extended ${lease}, because ${server} does not reply`;
     return { type, status: "True", reason: state, message };
   }
-  if (state === "NoReply" && (report.lease?.address ?? address) === address) {
+  if (state === "NoReply" && (report.lease?.address ?? address) === address && !(leftMs <= 0)) {
+    const status = Number.isNaN(leftMs) ? "Unknown" : "True";
     if (otherServer === undefined)
-      return { type, status: "True", reason: state, message: `The DHCP server does not reply to renewals of ${lease}` };
+      return { type, status, reason: state, message: `The DHCP server does not reply to renewals of ${lease}` };
     const message = `The DHCP server ${server} does not reply, and ${otherServer} does not extend ${lease}. Berth accepts no other address from it until the lease ends. If it is your new server, reserve ${address} on it`;
-    return { type, status: "True", reason: "OtherServer", message };
+    return { type, status, reason: "OtherServer", message };
   }
   if (state === "Refused") return notLeased(state, `The DHCP server did not renew ${lease}: ${detail}`);
   const reason = state === "NoOffer" ? state : "Expired";
-  return notLeased(reason, `No DHCP server replies, and ${lease} has ended`);
+  const others = otherServer === undefined ? "No DHCP server" : `Only the DHCP server ${otherServer}`;
+  return notLeased(reason, `${others} replies, and ${lease} has ended`);
 }

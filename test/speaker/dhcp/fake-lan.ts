@@ -32,7 +32,7 @@ export const forgetful: Server = (message) =>
   message.type === "discover" ? { address: OTHER.address } : message.server === undefined ? undefined : grant(message);
 
 export class FakeLan {
-  readonly time = new FakeTime();
+  readonly time: FakeTime;
   readonly sent: (ClientMessage & { readonly atMs: number })[] = [];
   readonly published: (readonly DhcpReport[])[] = [];
   readonly virtualIps = new Set<string>();
@@ -47,8 +47,10 @@ export class FakeLan {
   #onReply: (reply: ServerMessage) => void = () => {};
   #onStep = (): void => {};
 
-  constructor(...servers: readonly Server[]) {
-    this.servers = servers;
+  /** Takes the servers, and a clock if several nodes' clients share one. */
+  constructor(...parts: readonly (Server | FakeTime)[]) {
+    this.servers = parts.filter((part) => typeof part === "function");
+    this.time = parts.find((part) => part instanceof FakeTime) ?? new FakeTime();
     const { time } = this;
     const getLinks = () => this.links;
     const isWatchDown = () => this.isWatchDown;

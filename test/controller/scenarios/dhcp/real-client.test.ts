@@ -2,8 +2,10 @@
 
 import { expect } from "@jest/globals";
 import { DHCP_REPORTS_ANNOTATION, DHCP_REQUESTS_ANNOTATION, serializeDhcpReports } from "../../../../lib/model/dhcp.ts";
+import { FakeTime } from "../../../lib/kube/fakes.ts";
 import { longTest } from "../../../long-test.ts";
 import { FakeLan, type Server } from "../../../speaker/dhcp/fake-lan.ts";
+import { WALL_START_MS } from "../../crash/simulation.ts";
 import { reportForeignHost } from "../foreign-host.ts";
 import { DhcpCluster } from "./dhcp-cluster.ts";
 
@@ -18,7 +20,8 @@ class WiredCluster extends DhcpCluster {
     const leased = this.leases.get(mac) ?? "";
     return type === "request" && address !== leased ? { type: "nak" } : { address: leased, seconds: 3600 };
   };
-  readonly lans = new Map(["n1", "n2"].map((node) => [node, new FakeLan()]));
+  readonly #newClock = () => Object.assign(new FakeTime(), { wallMs: () => WALL_START_MS + this.now });
+  readonly lans = new Map(["n1", "n2"].map((node) => [node, new FakeLan(this.#newClock())]));
   /** The nodes that write their Leases, but get no new list. */
   readonly stalled = new Set<string>();
   readonly #role = new FakeLan().role;
