@@ -48,6 +48,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "connections-off": 150,
   dhcp: 110,
   "dhcp-dnsmasq": 285,
+  "dhcp-home": 480,
   "dhcp-kea": 170,
   "dhcp-udhcpd": 185,
   diagnosis: 190,
