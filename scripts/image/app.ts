@@ -1,7 +1,7 @@
 /** Builds Berth's own part of the image: the bundled programs, and the native packages next to them. */
 import { existsSync, globSync } from "node:fs";
-import { basename, join } from "node:path";
-import { build } from "esbuild";
+import { join } from "node:path";
+import { build, type Metafile } from "esbuild";
 import { bundleOptions } from "./bundle.ts";
 import { installFile, installText } from "./files.ts";
 import { appDirectory, root } from "./names.ts";
@@ -48,18 +48,23 @@ export async function installApp(platform: Platform, version?: string): Promise<
   const app = join(rootFs, appDirectory);
   const native = Object.keys(nativePackages(platform));
   const result = await build(bundleOptions(checkedEntryPoints(), app, native, version));
-  const bundled = packageNamesOfInputs(Object.keys(result.metafile.inputs));
-  for (const name of bundled) {
-    for (const licence of globSync(`node_modules/${name}/{LICEN[CS]E,licen[cs]e}*`, { cwd: root })) {
-      installFile(join(root, licence), join(rootFs, "licenses", name, basename(licence)), "data");
-    }
-  }
+  const bundled = installLicences(result.metafile, rootFs);
   for (const { source, path } of nativeFiles(platform)) {
     // The last argument selects the file mode: 0755 for "program", 0644 for "data".
     installFile(source, join(app, "node_modules", path), path.endsWith(".node") ? "program" : "data");
   }
   installText('{ "type": "commonjs" }\n', join(app, "package.json"));
-  return [...bundled, ...native].map((name) => join(findModulesDirectory(platform, name), name));
+  return [...bundled, ...native.map((name) => join(findModulesDirectory(platform, name), name))];
+}
+
+/** Copies the licences of a bundle's npm packages to /licenses, and returns the packages' directories. */
+export function installLicences({ inputs }: Metafile, rootFs: string): string[] {
+  return packageNamesOfInputs(Object.keys(inputs)).map((name) => {
+    const directory = join(root, "node_modules", name);
+    for (const licence of globSync("{LICEN[CS]E,licen[cs]e}*", { cwd: directory }))
+      installFile(join(directory, licence), join(rootFs, "licenses", name, licence), "data");
+    return directory;
+  });
 }
 
 /** A script that loads both addons and calls the C library through koffi. */

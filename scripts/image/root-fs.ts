@@ -22,8 +22,8 @@ export async function buildRootFs(platform: Platform, version?: string): Promise
   installNft(platform);
   // The app is the bundled controller and speaker programs, with their licences.
   const packages = await installApp(platform, version);
-  await installCliInImage(platform.rootFs, version);
+  const pluginPackages = await installCliInImage(platform.rootFs, version);
   normaliseDirectoryModes(platform.rootFs);
   smokeTestPrograms(platform);
-  return packages;
+  return [...new Set([...packages, ...pluginPackages])];
 }

@@ -14,11 +14,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { build } from "esbuild";
 import { buildManifest, buildRecommendedManifest, buildReleaseManifest } from "../deploy/manifest.ts";
-import { packageNamesOfInputs } from "../image/app.ts";
 import { writeArchive } from "../image/archive.ts";
-import { cliOptions } from "../image/bundle.ts";
 import { buildCli } from "../image/cli.ts";
 import { listLibraryPackages } from "../image/cross.ts";
 import { root } from "../image/names.ts";
@@ -45,9 +42,8 @@ export async function buildRelease(
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
   const contents: ImageContents[] = [];
-  const pluginPackages = await listPluginPackages();
   for (const platform of platforms) {
-    const packages = [...(await buildRootFs(platform, version)), ...pluginPackages];
+    const packages = await buildRootFs(platform, version);
     const libraries = listLibraryPackages(platform) + listNftPackages(platform);
     contents.push({ architecture: platform.architecture, packages, libraries });
   }
@@ -71,12 +67,6 @@ export async function buildRelease(
   if (existsSync(chart))
     packChart(chart, join(workDirectory, "chart"), join(directory, `berth-${version}.tgz`), release);
   write("SHA256SUMS", checksums(directory));
-}
-
-/** Returns the directories of the npm packages in the plugin's bundle, which is also in the image. */
-async function listPluginPackages(): Promise<string[]> {
-  const { metafile } = await build({ ...cliOptions(join(workDirectory, "plugin")), write: false, metafile: true });
-  return packageNamesOfInputs(Object.keys(metafile.inputs)).map((name) => join(root, "node_modules", name));
 }
 
 /**

@@ -1,7 +1,12 @@
+import { existsSync, mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, test } from "@jest/globals";
 import { build } from "esbuild";
 import { packageNamesOfInputs } from "../../scripts/image/app.ts";
 import { bundleOptions, cliOptions } from "../../scripts/image/bundle.ts";
+import { installCliInImage } from "../../scripts/image/cli.ts";
+import { root } from "../../scripts/image/names.ts";
 import { longTest } from "../long-test.ts";
 
 const bundled = (entryPoints: Readonly<Record<string, string>>) =>
@@ -34,6 +39,19 @@ longTest(
   async () => {
     const { outputFiles } = await build({ ...cliOptions("/nowhere/kubectl-berth"), write: false, logLevel: "silent" });
     expect(outputFiles?.map(({ text }) => text.includes(".getOrInsert"))).toEqual([false]);
+  },
+  60_000,
+);
+
+longTest(
+  "the image has the licences of the packages that only the plugin bundles, and reports them for the SBOM",
+  async () => {
+    using rootFs = mkdtempDisposableSync(join(tmpdir(), "berth-licences-"));
+    const packages = await installCliInImage(rootFs.path);
+    for (const name of ["ws", "isomorphic-ws"]) {
+      expect([name, existsSync(join(rootFs.path, "licenses", name, "LICENSE"))]).toEqual([name, true]);
+      expect(packages).toContain(join(root, "node_modules", name));
+    }
   },
   60_000,
 );
