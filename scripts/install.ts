@@ -9,6 +9,7 @@ import { hasOtherDataPlane, runChecks } from "../cli/doctor/checks.ts";
 import { readClusterEnvironment } from "../cli/doctor/read.ts";
 import { formatRenumberCommands } from "../lib/model/pool-advice.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
+import { kubeconfigPath } from "../test/lab/paths.ts";
 import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.ts";
 import { findTools, type Tools, warn } from "./install/commands.ts";
 import { buildImage, importImage, parseRegistry, pushImage, requireImportable } from "./install/image.ts";
@@ -17,12 +18,13 @@ import { waitUntilReady } from "./install/wait.ts";
 
 const variable = (name: string): string => process.env[name]?.trim() ?? "";
 
-const NEXT_STEPS = `Berth is ready. Try it:
-
-  kubectl create deployment hello --image=nginx
-  kubectl expose deployment hello --type=LoadBalancer --port=80
+/** The lab is not kubectl's own context, cannot pull images, and has its clients in network namespaces. */
+const nextSteps = ({ isLab }: Tools): string => `Berth is ready. Try it:
+${isLab ? `\n  export KUBECONFIG=${kubeconfigPath}` : ""}
+  kubectl create deployment hello --image=${isLab ? "lab.local/backend:1" : "nginx"}
+  kubectl expose deployment hello --type=LoadBalancer --port=80${isLab ? " --target-port=8080" : ""}
   kubectl get service hello   # shows the EXTERNAL-IP
-  curl http://EXTERNAL-IP/    # from another host on that network
+  ${isLab ? "npx node test/lab/cli.ts exec c1 -- " : ""}curl http://EXTERNAL-IP/    # from another host on that network
 
 To upgrade, and after you add a node, run make install again.`;
 
@@ -75,11 +77,12 @@ async function install(): Promise<void> {
   await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, registry, tag, values }));
   // Only the speakers know the nodes' subnets, so a pool that was accepted above can still be wrong.
   const findings = runChecks(await readCluster(api), { ...environment, isInstalled: true });
-  for (const { isGood, message } of findings) if (!isGood && message.startsWith("IPPool ")) warn(message);
+  const poolProblems = findings.filter(({ isGood, message }) => !isGood && message.startsWith("IPPool "));
+  for (const { message } of poolProblems) warn(message);
+  if (poolProblems.length > 0) return console.log("\nBerth is installed, but a pool has the problem above.");
   if (renumber !== undefined)
     console.log(`Services keep their addresses. To move those outside the new pool, ${renumber}`);
-  console.log(`\n${NEXT_STEPS}`);
-  if (tools.isLab) console.log("\nThe lab cannot pull images. Use --image=lab.local/backend:1 and --target-port=8080.");
+  console.log(`\n${nextSteps(tools)}`);
 }
 
 await install().catch((thrown: unknown) => {

@@ -20,6 +20,7 @@ export interface LinuxNode {
   readonly name: string;
   readonly isReady: boolean;
   readonly addresses: readonly Ip[];
+  readonly labels: ObjectMeta["labels"];
   /** status.nodeInfo. */
   readonly info: Readonly<Record<string, string>>;
 }
@@ -32,7 +33,7 @@ export async function readNodes(api: KubeApi): Promise<readonly LinuxNode[]> {
     if (node === undefined) return [];
     const addresses = parseUsableIps(node.addresses.map(({ address }) => address));
     const info = textMap(fields(fields(raw)["status"])["nodeInfo"]);
-    return { name: node.meta.name, isReady: node.ready, addresses, info };
+    return { name: node.meta.name, isReady: node.ready, addresses, labels: node.meta.labels, info };
   });
 }
 
@@ -87,7 +88,9 @@ export function checkPool(pool: Pool, nodes: readonly LinuxNode[], speakerSubnet
 
 /** The checks that `kubectl berth doctor` makes before Berth is installed. */
 export function checkCluster(cluster: Snapshot, environment: ClusterEnvironment): string[] {
-  const findings = runChecks(cluster, { ...environment, isInstalled: false });
+  // Disabling ServiceLB leaves its addresses in the status of Services such as Traefik's, so they prove nothing.
+  const services = cluster.services.filter(({ ingressWriter }) => !ingressWriter?.startsWith("k3s"));
+  const findings = runChecks({ ...cluster, services }, { ...environment, isInstalled: false });
   const problems = findings.filter(({ isGood }) => !isGood).map(({ message }) => message);
   if (problems.some((problem) => problem.includes(DISABLE_SERVICELB_HINT))) return problems;
   return [...problems, ...checkServiceLb(cluster.nodes.map(({ meta }) => meta))];

@@ -11,6 +11,7 @@ import { launchersDir } from "../../test/lab/paths.ts";
 import { ensurePackages } from "../../test/lab/toolchain/packages.ts";
 import { writeArchive } from "../image/archive.ts";
 import { imageDirectory, importPodImage, packageVersion } from "../image/names.ts";
+import { platformNames } from "../image/platform.ts";
 import { buildRootFs } from "../image/root-fs.ts";
 import { findOnPath, preparePlatforms } from "../image/tools.ts";
 import { type LinuxNode, readNodes } from "./checks.ts";
@@ -37,6 +38,11 @@ export function parseRegistry(text: string): Registry | undefined {
 
 /** Returns the tag, which is derived from the image's digest. */
 export async function buildImage(nodes: readonly LinuxNode[]): Promise<string> {
+  for (const { name, info } of nodes) {
+    if (platformNames.includes(`linux/${info["architecture"]}`)) continue;
+    const remedy = `Berth runs on ${platformNames.join(" and ")}. On a Raspberry Pi, install a 64-bit OS`;
+    throw new BerthError("bad-config", `cannot build an image for ${name} (${info["architecture"]}). ${remedy}`);
+  }
   const list = [...new Set(nodes.map(({ info }) => `linux/${info["architecture"]}`))].sort().join(",");
   console.log(`Building the image for ${list}`);
   const platforms = preparePlatforms(list);
@@ -63,9 +69,11 @@ export async function pushImage({ repository, isPlainHttp }: Registry, tag: stri
 
 /** Throws "bad-config" unless every node runs k3s or plain containerd. */
 export function requireImportable(nodes: readonly LinuxNode[]): void {
-  for (const { name, info } of nodes) {
+  for (const { name, labels, info } of nodes) {
+    // Only a label identifies MicroK8s. A ctr on its PATH would belong to another containerd, such as Docker's.
+    const isMicroK8s = "microk8s.io/cluster" in labels;
     const setup = [info["containerRuntimeVersion"], info["kubeletVersion"], info["osImage"]].join(", ");
-    if (!setup.startsWith("containerd://") || /\+rke2|\+k0s|Talos|Bottlerocket/.test(setup))
+    if (isMicroK8s || !setup.startsWith("containerd://") || /\+rke2|\+k0s|Talos|Bottlerocket/.test(setup))
       throw new BerthError("bad-config", `cannot import an image on ${name} (${setup}). Add REGISTRY=HOST/PATH`);
   }
 }

@@ -17,7 +17,7 @@ import { LOCAL_REPOSITORY, type Registry } from "./image.ts";
 const LABEL = "berth.dev/make-install";
 const RELEASE = ["berth", `--namespace=${DEFAULT_NAMESPACE}`];
 
-const LIST = ["list", "--short", "--deployed", "--failed", "--pending", "--filter=^berth$", ...RELEASE.slice(1)];
+const LIST = ["list", "--deployed", "--failed", "--pending", "--filter=^berth$", "--output=json", ...RELEASE.slice(1)];
 
 export interface Release {
   readonly pools: Json | undefined;
@@ -25,11 +25,19 @@ export interface Release {
   readonly registry: Registry | undefined;
 }
 
-/** Returns undefined if Berth is not installed. Throws "conflict" if it was installed in another way. */
+/** Returns undefined if Berth is not installed. Throws "conflict" if it was installed in another way, or is pending. */
 export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Release | undefined> {
-  const exists = async (...flags: readonly string[]) => (await helm([...LIST, ...flags])).trim() !== "";
-  const isPlainHttp = await exists(`--selector=${LABEL}=http`);
-  if (isPlainHttp || (await exists(`--selector=${LABEL}=true`))) {
+  const find = async (...flags: readonly string[]) => items(JSON.parse(await helm([...LIST, ...flags])))[0];
+  const isPlainHttp = (await find(`--selector=${LABEL}=http`)) !== undefined;
+  const ours = await find(`--selector=${LABEL}=${isPlainHttp ? "http" : true}`);
+  if (ours !== undefined) {
+    // Helm leaves the release pending if it is killed, as when an SSH connection drops, and then refuses to upgrade it.
+    const status = asText(fields(ours)["status"]);
+    if (status?.startsWith("pending")) {
+      const clear = `helm ${status === "pending-install" ? "uninstall" : "rollback"} ${RELEASE.join(" ")}`;
+      const remedy = `Unless Helm is still running, run \`${clear}\` and then make install again`;
+      throw new BerthError("conflict", `the Helm release berth is ${status}. ${remedy}`);
+    }
     const values = fields(JSON.parse(await helm(["get", "values", ...RELEASE, "--output=json"])));
     const { repository, tag } = fields(values["image"]);
     const isRemote = typeof repository === "string" && repository !== LOCAL_REPOSITORY;
@@ -37,7 +45,7 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
   }
   const path = apiPath("rbac.authorization.k8s.io/v1", "clusterrolebindings", { name: "berth-speaker" });
   const binding = await ignoreNotFound(api.get(path));
-  if (binding === undefined && !(await exists())) return undefined;
+  if (binding === undefined && (await find()) === undefined) return undefined;
   const release = binding === undefined ? "berth" : parseMeta(binding)?.annotations["meta.helm.sh/release-name"];
   const how = release === undefined ? "from a manifest" : `as the Helm release ${release}`;
   const remedy = "Upgrade it in that way (docs/install.md#upgrade), or uninstall it first";

@@ -98,7 +98,9 @@ test("removes its pods when it is interrupted", async () => {
 test("one command gives a pending Service a working address", async () => {
   await lab.stopProgram("kubelet-n3");
   await berth.kubectl("delete", "node", "n3");
-  expectReady(await install(POOL));
+  const output = await install(POOL);
+  expectReady(output);
+  expect(output.stdout).toContain(`export KUBECONFIG=${lab.kubeconfigPath}`);
   expect(await release.reachableAddress()).toMatch(/^10\.99\.0\.23[2-5]$/);
   const { image, speaker } = await values();
   expect(speaker).toEqual({ avoidDeadNodes: true });
@@ -131,6 +133,13 @@ test("a node that is switched off gives a warning, and only two images stay pinn
   expect(await pinnedTags("n1")).toEqual([image.tag, (await values()).image.tag].sort());
   await release.reachableAddress();
   await addNode("n3");
+});
+
+test("a forced pool in the wrong subnet is not reported as ready", async () => {
+  const { code, stdout, stderr } = await install("POOL=192.168.1.200", "FORCE=1");
+  expect(code).toBe(0);
+  expect(stderr).toContain("warning: IPPool default: no node has an interface");
+  expect(stdout).not.toMatch(/Berth is ready|renumber/);
 });
 
 test("never takes over another installation", async () => {

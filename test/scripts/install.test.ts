@@ -1,15 +1,19 @@
 import { describe, expect, test } from "@jest/globals";
+import { readCluster } from "../../cli/cluster/read.ts";
 import { parseUsableIps } from "../../lib/address/ip.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
-import { checkPool, checkServiceLb, type LinuxNode, parsePool } from "../../scripts/install/checks.ts";
-import { parseRegistry, requireImportable } from "../../scripts/install/image.ts";
-import { planPools } from "../../scripts/install/release.ts";
+import { checkCluster, checkPool, checkServiceLb, type LinuxNode, parsePool } from "../../scripts/install/checks.ts";
+import { buildImage, parseRegistry, requireImportable } from "../../scripts/install/image.ts";
+import { planPools, readRelease } from "../../scripts/install/release.ts";
+import { fakeApiFor, HEALTHY_CLUSTER } from "../cli/fixtures.ts";
+import { service } from "../objects.ts";
 
 const node = (addresses: readonly string[], info: LinuxNode["info"] = {}): LinuxNode => ({
   name: "pi",
   isReady: true,
   addresses: parseUsableIps(addresses),
+  labels: {},
   info,
 });
 const nodes = [node(["192.168.0.210", "fd00::10"])];
@@ -54,6 +58,33 @@ test("finds ServiceLB on a k3s server before it has a DaemonSet", () => {
   expect(check("agent")).toEqual([]);
 });
 
+test("the addresses that a disabled ServiceLB left in a Service's status are no competitor", async () => {
+  const check = async (writer: string, ...names: readonly string[]) => {
+    const services = [service("traefik", { ip: "10.0.0.1", writer })];
+    const cluster = await readCluster(fakeApiFor({ ...HEALTHY_CLUSTER, services, virtualips: [] }), true);
+    const daemonSets = names.map((name) => ({ name, images: [], env: [] }));
+    return checkCluster(cluster, { version: "v1.33.1+k3s1", proxy: undefined, daemonSets, isInstalled: false });
+  };
+  expect(await check("k3s")).toEqual([]);
+  expect(await check("k3s", "kube-system/svclb-traefik-1")).toEqual([expect.stringContaining("ServiceLB is running")]);
+  expect(await check("cilium-operator-lb-ipam")).toHaveLength(1);
+});
+
+test("a node with a 32-bit system is named, with the remedy", async () => {
+  await expect(buildImage([node([], { architecture: "arm" })])).rejects.toThrow(/pi \(arm\).*64-bit/);
+});
+
+test("a release that Helm left pending is reported with the command that clears it", async () => {
+  const read = (status: string) => {
+    const listed = JSON.stringify([{ name: "berth", status }]);
+    const helm = async (args: readonly string[]) => (args[0] === "list" ? listed : "{}");
+    return readRelease(fakeApiFor(HEALTHY_CLUSTER), { context: "home", isLab: false, kubectl: helm, helm });
+  };
+  await expect(read("pending-install")).rejects.toThrow("helm uninstall berth --namespace=berth-system");
+  await expect(read("pending-upgrade")).rejects.toThrow("helm rollback berth --namespace=berth-system");
+  await expect(read("failed")).resolves.toBeDefined();
+});
+
 test.each([
   ["example.com", "example.com/berth", false],
   ["https://example.com/team/berth/", "example.com/team/berth", false],
@@ -74,6 +105,11 @@ test("only k3s and plain containerd need no registry", () => {
   expect(check("containerd://2.0.5-k3s1", "v1.33.1+rke2r1")).toThrow("REGISTRY=");
   expect(check("containerd://2.0.5", "v1.33.1", "Talos (v1.10.3)")).toThrow("REGISTRY=");
   expect(check("cri-o://1.33.0", "v1.33.1")).toThrow("REGISTRY=");
+  const microK8s = {
+    ...node([], { containerRuntimeVersion: "containerd://1.6.36" }),
+    labels: { "microk8s.io/cluster": "true" },
+  };
+  expect(() => requireImportable([microK8s])).toThrow("REGISTRY=");
 });
 
 describe("the chart's pools on a second run", () => {
