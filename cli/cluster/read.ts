@@ -168,7 +168,7 @@ async function listResource(api: KubeApi, apiVersion: string, resource: string):
     if (apiVersion !== API_VERSION || BerthError.from(thrown).code !== "not-found") throw thrown;
     throw new BerthError(
       "not-found",
-      "Berth is not installed in this cluster. To install it, run: kubectl apply -f deploy/recommended/berth.yaml",
+      "Berth is not installed in this cluster. To install it, run make install POOL=RANGE in its repository",
       {
         cause: thrown,
       },

@@ -123,7 +123,7 @@ export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): 
   ];
   if (!environment.isInstalled) {
     const message =
-      "Berth is not installed yet, so its pools, pods and addresses were not checked. To install it, run: kubectl apply -f deploy/recommended/berth.yaml";
+      "Berth is not installed yet, so its pools, pods and addresses were not checked. To install it, run make install POOL=RANGE in its repository";
     return [...generalFindings, skipped(message)];
   }
   const { addresses, pools, problemDetails } = buildStatus(snapshot);

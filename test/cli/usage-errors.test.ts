@@ -164,7 +164,7 @@ describe("reports user errors", () => {
         each(
           COMMANDS.filter((one) => one !== "doctor"),
           "without-berth",
-          "Berth is not installed in this cluster. To install it, run: kubectl apply -f deploy/recommended/berth.yaml",
+          "Berth is not installed in this cluster. To install it, run make install POOL=RANGE in its repository",
         ),
       ),
     300_000,

@@ -263,7 +263,7 @@ describe("explain for an address", () => {
   });
 });
 
-test.each([["Berth is not installed", { services: [], leases: [] }, "kubectl apply -f deploy/recommended/berth.yaml"]])(
+test.each([["Berth is not installed", { services: [], leases: [] }, "make install POOL=RANGE"]])(
   "%s",
   async (_, lists, message) => {
     await expect(readCluster(fakeApiFor(lists))).rejects.toThrow(message);
