@@ -86,6 +86,7 @@ const IMPORT_SCRIPT = `PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/s
 images="$1 --namespace k8s.io images"
 $images import -
 $images label "$2" io.cri-containerd.pinned=pinned
+[ "$2" != "$3" ] || exit 0
 for old in $($images list --quiet 'name~=^${LOCAL_REPOSITORY}:build-'); do
   [ "$old" = "$2" ] || [ "$old" = "$3" ] || $images label "$old" io.cri-containerd.pinned=
 done`;

@@ -142,6 +142,14 @@ test("a forced pool in the wrong subnet is not reported as ready", async () => {
   expect(stdout).not.toMatch(/Berth is ready|renumber/);
 });
 
+test("another POOL corrects that, and an unchanged image leaves the previous one pinned", async () => {
+  const pinned = await pinnedTags("n1");
+  const output = await install(POOL);
+  expectReady(output);
+  expect(output.stdout).toContain("kubectl berth renumber default");
+  expect([pinned.length, await pinnedTags("n1")]).toEqual([2, pinned]);
+});
+
 test("never takes over another installation", async () => {
   await release.remove();
   await release.run("install", "berth", chartPath);
