@@ -50,6 +50,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "dhcp-dnsmasq": 285,
   "dhcp-home": 480,
   "dhcp-kea": 170,
+  "dhcp-on-node": 40,
   "dhcp-udhcpd": 185,
   diagnosis: 190,
   "dynamic-ipv6": 270,

@@ -2,7 +2,7 @@
  * DHCP messages (RFC 2131 section 2, RFC 2132) in Ethernet frames. Every request is a broadcast from 0.0.0.0 and the
  * node's MAC, so that switches and routers learn nothing from it. The synthetic MAC appears only inside the message.
  */
-import { assemble, requireField, requireForThisHost } from "../sockets/bpf.ts";
+import { assemble, PACKET_TYPE_OFFSET, requireField, requireForThisHost } from "../sockets/bpf.ts";
 import {
   addressBytes,
   addressText,
@@ -13,16 +13,23 @@ import {
   read32,
   write16,
 } from "../sockets/bytes.ts";
-import { BROADCAST_MAC, ETHER_TYPE_IPV4, ETHERNET_HEADER_BYTES, encodeEthernet } from "../sockets/ethernet.ts";
+import {
+  BROADCAST_MAC,
+  ETHER_TYPE_IPV4,
+  ETHER_TYPE_OFFSET,
+  ETHERNET_HEADER_BYTES,
+  encodeEthernet,
+} from "../sockets/ethernet.ts";
 
 const IP = ETHERNET_HEADER_BYTES;
 const IP_HEADER_BYTES = 20;
 const UDP = IP + IP_HEADER_BYTES;
-const MESSAGE = UDP + 8;
+export const MESSAGE_OFFSET = UDP + 8;
 /** Version 4, and a header without options. */
 const IP_VERSION_AND_LENGTH = 0x45;
 const PROTOCOL_UDP = 17;
-const SERVER_PORT = 67;
+const PACKET_OUTGOING = 4;
+export const SERVER_PORT = 67;
 const CLIENT_PORT = 68;
 /** Offsets in the message. */
 const AT = { xid: 4, flags: 10, ciaddr: 12, yiaddr: 16, chaddr: 28, sname: 44, file: 108, cookie: 236, options: 240 };
@@ -81,9 +88,9 @@ export interface ServerMessage {
 
 export function encodeFrame(message: ClientMessage, nodeMac: string): Uint8Array {
   const options = encodeOptions(message);
-  const frame = new Uint8Array(MESSAGE + Math.max(MESSAGE_MIN_BYTES, AT.options + options.length));
-  const body = frame.subarray(MESSAGE);
-  const view = new DataView(frame.buffer, MESSAGE);
+  const frame = new Uint8Array(MESSAGE_OFFSET + Math.max(MESSAGE_MIN_BYTES, AT.options + options.length));
+  const body = frame.subarray(MESSAGE_OFFSET);
+  const view = new DataView(frame.buffer, MESSAGE_OFFSET);
   body.set(BOOTREQUEST);
   view.setUint32(AT.xid, message.xid);
   if (expectsReply(message)) view.setUint16(AT.flags, BROADCAST_FLAG);
@@ -137,6 +144,15 @@ export function replyFilter(interfaceIndex: number): Uint8Array {
   ]);
 }
 
+/** For the ETH_P_ALL socket, which receives the replies that a server on this node sends out of the interface. */
+export const OUTGOING_REPLY_FILTER = assemble([
+  ...requireField(PACKET_TYPE_OFFSET, 1, [PACKET_OUTGOING], "direction"),
+  ...requireField(IP + 9, 1, [PROTOCOL_UDP], "protocol"),
+  ...requireField(UDP + 2, 2, [CLIENT_PORT], "port"),
+  ...requireField(ETHER_TYPE_OFFSET, 2, [ETHER_TYPE_IPV4], "type"),
+  { op: "return", bytes: FRAME_MAX_BYTES },
+]);
+
 /**
  * Returns undefined for anything but a well-formed OFFER, ACK or NAK in an unfragmented packet without IP options.
  *
@@ -144,18 +160,19 @@ export function replyFilter(interfaceIndex: number): Uint8Array {
  * packet socket. On a real link, the Ethernet CRC covers the frame.
  */
 export function decodeFrame(frame: Uint8Array): ServerMessage | undefined {
-  if (frame.length < MESSAGE + AT.options) return undefined;
+  if (frame.length < MESSAGE_OFFSET + AT.options) return undefined;
   const end = UDP + read16(frame, UDP + 4);
   const ipEnd = IP + read16(frame, IP + 2);
   const isUdp = frame[IP] === IP_VERSION_AND_LENGTH && frame[IP + 9] === PROTOCOL_UDP;
   const isFragment = (read16(frame, IP + 6) & 0x3fff) !== 0;
   if (!isUdp || isFragment || internetChecksum(frame, IP, UDP) !== 0) return undefined;
   if (read16(frame, UDP + 2) !== CLIENT_PORT) return undefined;
-  if (end < MESSAGE + AT.options || end > ipEnd || ipEnd > frame.length) return undefined;
-  return decodeMessage(frame.subarray(MESSAGE, end));
+  if (end < MESSAGE_OFFSET + AT.options || end > ipEnd || ipEnd > frame.length) return undefined;
+  return decodeMessage(frame.subarray(MESSAGE_OFFSET, end));
 }
 
-function decodeMessage(body: Uint8Array): ServerMessage | undefined {
+/** Decodes a UDP payload. */
+export function decodeMessage(body: Uint8Array): ServerMessage | undefined {
   if (BOOTREPLY.some((byte, index) => body[index] !== byte) || read32(body, AT.cookie) !== MAGIC_COOKIE)
     return undefined;
   const options = new Map<number, Uint8Array>();

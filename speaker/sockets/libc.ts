@@ -44,6 +44,7 @@ type Memory = Uint8Array | null;
 interface LibcFunctions {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Memory, length: number): number;
+  connect(fd: number, address: Memory, length: number): number;
   getsockname(fd: number, address: Memory, length: Memory): number;
   setsockopt(fd: number, level: number, option: number, value: Memory, length: number): number;
   getsockopt(fd: number, level: number, option: number, value: Memory, length: Memory): number;
@@ -71,6 +72,7 @@ function loadLibc(): LibcFunctions {
   return {
     socket: libc.func("int socket(int, int, int)"),
     bind: libc.func("int bind(int, void *, uint32_t)"),
+    connect: libc.func("int connect(int, void *, uint32_t)"),
     getsockname: libc.func("int getsockname(int, void *, void *)"),
     setsockopt: libc.func("int setsockopt(int, int, int, void *, uint32_t)"),
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)"),

@@ -41,6 +41,24 @@ export function openUdpSocket({ address, ports: [first, last], isSingleHop }: Ud
   return createSocket(`udp${family}`).bind({ fd });
 }
 
+/**
+ * Returns a descriptor that is connected to a port of the interface's own IPv4 address, which Linux substitutes for
+ * 0.0.0.0. Its datagrams pass through lo, but the receiver sees them arrive on the interface. Throws BerthError `os`.
+ */
+export function connectToOwnAddress(interfaceName: string, port: number): number {
+  const fd = checkSyscall("socket", libc.socket(ADDRESS_FAMILIES[4], SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  try {
+    setTtlAndZone(fd, 4, interfaceName);
+    const sockaddr = encodeSockaddr(4, "0.0.0.0");
+    write16(sockaddr, 2, port);
+    checkSyscall("connect", libc.connect(fd, sockaddr, sockaddr.length));
+    return fd;
+  } catch (thrown) {
+    libc.close(fd);
+    throw thrown;
+  }
+}
+
 /** The source address that the kernel would choose for a destination, or undefined without a route. Sends nothing. */
 export function kernelSourceAddress(destination: string, port: number): string | undefined {
   const socket = createSocket(destination.includes(":") ? "udp6" : "udp4");

@@ -7,8 +7,10 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { runOrThrow } from "../host/run.ts";
 import { batch } from "../network/network.ts";
+import type { Spawned } from "../network/spawned.ts";
 import { unpackedPackages } from "../toolchain/packages.ts";
 import type { RouterHost } from "./router-host.ts";
+import type { Installation } from "./routers/installation.ts";
 
 export const DHCP_SERVER_KINDS = ["dnsmasq", "kea", "udhcpd"] as const;
 export type DhcpServerKind = (typeof DHCP_SERVER_KINDS)[number];
@@ -19,6 +21,10 @@ export interface DhcpSettings {
   readonly leaseSeconds: number;
   /** Addresses by MAC. */
   readonly reservations: Readonly<Record<string, string>>;
+  /** The default is eth0. */
+  readonly interface?: string;
+  /** Further lines of dnsmasq's configuration. */
+  readonly dnsmasqLines?: readonly string[];
 }
 
 export const DHCP_DEFAULTS: DhcpSettings = {
@@ -39,7 +45,7 @@ export interface ServerLease {
 
 interface Driver {
   /** Writes the configuration file, and returns the daemon's command line. */
-  configure(host: RouterHost, settings: DhcpSettings): string[];
+  configure(installation: Installation, settings: DhcpSettings): string[];
   /** Also returns leases that have ended. */
   leases(host: RouterHost): Promise<ServerLease[]>;
 }
@@ -56,12 +62,14 @@ function leaseFileLines({ installation }: RouterHost): string[] {
 }
 
 const dnsmasq: Driver = {
-  configure({ installation }, { range, leaseSeconds, reservations }) {
+  configure(installation, { range, leaseSeconds, reservations, interface: name = "eth0", dnsmasqLines = [] }) {
     const lines = [
-      ...["interface=eth0", "no-resolv", "no-hosts", `domain=${DOMAIN}`, `local=/${DOMAIN}/`, "dhcp-authoritative"],
+      `interface=${name}`,
+      ...["no-resolv", "no-hosts", `domain=${DOMAIN}`, `local=/${DOMAIN}/`, "dhcp-authoritative"],
       `dhcp-leasefile=${installation.path(LEASE_FILE)}`,
       `dhcp-range=${range.join(",")},${leaseSeconds}`,
       ...Object.entries(reservations).map(([mac, address]) => `dhcp-host=${mac},${address}`),
+      ...dnsmasqLines,
     ];
     const file = installation.write("dnsmasq.conf", `${lines.join("\n")}\n`);
     return installation.program("usr/sbin/dnsmasq", "--no-daemon", `--conf-file=${file}`);
@@ -75,7 +83,7 @@ const dnsmasq: Driver = {
 };
 
 const kea: Driver = {
-  configure({ installation }, { range, leaseSeconds, reservations }) {
+  configure(installation, { range, leaseSeconds, reservations, interface: name = "eth0" }) {
     const subnet = {
       id: 1,
       subnet: "10.99.0.0/24",
@@ -86,7 +94,7 @@ const kea: Driver = {
       })),
     };
     const Dhcp4 = {
-      "interfaces-config": { interfaces: ["eth0"] },
+      "interfaces-config": { interfaces: [name] },
       "valid-lifetime": leaseSeconds,
       "lease-database": { type: "memfile", name: installation.path(LEASE_FILE), "lfc-interval": 0 },
       subnet4: [subnet],
@@ -109,9 +117,9 @@ const kea: Driver = {
 };
 
 const udhcpd: Driver = {
-  configure({ installation }, { range, leaseSeconds, reservations }) {
+  configure(installation, { range, leaseSeconds, reservations, interface: name = "eth0" }) {
     const lines = [
-      ...["interface eth0", `start ${range[0]}`, `end ${range[1]}`, "option subnet 255.255.255.0"],
+      ...[`interface ${name}`, `start ${range[0]}`, `end ${range[1]}`, "option subnet 255.255.255.0"],
       `option lease ${leaseSeconds}`,
       `lease_file ${installation.path(LEASE_FILE)}`,
       `pidfile ${installation.path("pid")}`,
@@ -135,6 +143,19 @@ const udhcpd: Driver = {
 
 const DRIVERS: Readonly<Record<DhcpServerKind, Driver>> = { dnsmasq, kea, udhcpd };
 
+/** Writes the server's configuration file, and returns its command line. */
+export function configureDhcpServer(
+  kind: DhcpServerKind,
+  installation: Installation,
+  settings: DhcpSettings,
+): string[] {
+  return DRIVERS[kind].configure(installation, settings);
+}
+
+export function untilStarted(daemon: Spawned): Promise<void> {
+  return daemon.until("the DHCP server to start", ({ lines, stderr }) => /started/i.test([...lines, stderr].join()));
+}
+
 export class DhcpServer {
   readonly kind: DhcpServerKind;
   readonly host: RouterHost;
@@ -156,8 +177,7 @@ export class DhcpServer {
     this.#settings = { ...this.#settings, ...changes };
     await host.bringUp();
     await batch(host.namespace, [`addr replace ${this.address}/24 brd + dev eth0`]);
-    const daemon = host.startDaemon(DRIVERS[this.kind].configure(host, this.#settings));
-    await daemon.until(`${this.kind} to start`, ({ lines, stderr }) => /started/i.test([...lines, stderr].join()));
+    await untilStarted(host.startDaemon(configureDhcpServer(this.kind, host.installation, this.#settings)));
     this.#isUp = true;
   }
 
