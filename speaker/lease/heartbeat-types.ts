@@ -133,7 +133,7 @@ export type HeartbeatEvent =
   | { readonly type: "api-unavailable" }
   /** This node's Lease was renewed. If this version does not then arrive through the Lease watch, the watch is dead. */
   | { readonly type: "renewed"; readonly resourceVersion: string }
-  /** etcd was restored from a backup: relist everything without a resourceVersion. */
+  /** etcd was restored from a backup, or the Lease has vanished: relist everything without a resourceVersion. */
   | { readonly type: "rollback" }
   /** The Lease now has the `leaving` annotation: move every address to another node, then send the `release` input. */
   | { readonly type: "leaving" }

@@ -148,6 +148,8 @@ function onAnswered(state: HeartbeatState, input: AnsweredInput, now: number): H
   if (input.lease === undefined) {
     // The read found no Lease. A waiting or acting process creates it, as soon as there is node info to publish.
     const canCreate = state.role.type === "acting" || (state.role.type === "waiting" && state.nodeInfo !== undefined);
+    // A Lease that has vanished may be the only sign of an etcd restore, since other writes soon pass its last version.
+    if (state.lease !== undefined) effects.push({ type: "rollback" });
     const absent = scheduleNextCall({ ...answered, lease: undefined, isLeaseKnown: true, mustRead: false }, now);
     return sendDueCall(canCreate ? { ...absent, dueMs: now } : absent, effects, now);
   }

@@ -90,8 +90,23 @@ describe("Lease renewal", () => {
     world.run(30_000);
     world.server.restore();
     world.run(8_000);
-    expect(process.updates).toEqual(["acting", "rollback"]);
+    // The missing Lease and the new one's lower version each reveal the restore.
+    expect(process.updates).toEqual(["acting", "rollback", "rollback"]);
     expect(world.lease().instance).toBe("a/1");
+  });
+
+  test("detects a restore to before the Lease existed, although the versions have since passed its last one", () => {
+    const world = new HeartbeatSimulation();
+    world.server.snapshot();
+    const process = world.boot("a/1");
+    world.run(30_000);
+    const last = Number(world.lease().meta.resourceVersion);
+    world.server.restore();
+    for (let index = 0; index <= last; index++)
+      world.server.call({ verb: "create", path: "/api/v1/nodes", body: { metadata: { name: `n${index}` } } });
+    world.run(8_000);
+    expect(Number(world.lease().meta.resourceVersion)).toBeGreaterThan(last);
+    expect(process.updates).toEqual(["acting", "rollback"]);
   });
 });
 

@@ -238,7 +238,8 @@ describe("which process is active on a node", () => {
     expect([role(old), world.lease().instance]).toEqual(["acting", "old/1"]);
     world.server.delete(PATH);
     world.run(4_000);
-    expect([role(old), world.lease().instance, old.updates]).toEqual(["acting", "old/1", ["acting"]]);
+    expect([role(old), world.lease().instance]).toEqual(["acting", "old/1"]);
+    expect(old.updates).toEqual(["acting", "rollback", "rollback"]);
   });
 
   test("rewrites annotations that were removed", () => {
