@@ -39,12 +39,6 @@ export const FAULTS = [
 const CHECK_DELAY_MS = 1;
 /** The maximum age of a restored etcd backup. */
 const ROLL_BACK_MS = 30_000;
-/**
- * The earliest time drawn for a backup. One from before the run has no VirtualIPs, and the simulation has no controller
- * to create them again. Repeated restores can still go back before a speaker's first Lease, because each undoes its
- * last renewal. For what that can cause, see "Three faults at once" in docs/limits.md.
- */
-const FIRST_BACKUP_MS = 1_000;
 
 export type Fault = (typeof FAULTS)[number];
 
@@ -151,7 +145,8 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
     // Go back past the last renewal of every speaker. A smaller restore shows in no resourceVersion, and is only
     // noticed when a node probes (see the API server scenarios).
     const renewed = [...api.leases.values()].map((lease) => Number(lease.meta.resourceVersion));
-    const target = api.store.revisionAt(Math.max(FIRST_BACKUP_MS, timeline.now - cluster.random() * ROLL_BACK_MS));
+    // A backup from before the run has no VirtualIPs, and the simulation has no controller to create them again.
+    const target = api.store.revisionAt(Math.max(0, timeline.now - cluster.random() * ROLL_BACK_MS));
     const revision = Math.min(target, ...renewed.map((version) => version - 1));
     const breaks = cluster.random() < 0.5;
     if (breaks) cluster.setApiUp(false);

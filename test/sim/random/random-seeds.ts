@@ -43,8 +43,7 @@ const CASES: readonly RandomFaultCase[] = [
  * Checks safety throughout, and liveness once the faults have ended, with `seedFactor` times the `count` of each case.
  * A failing run prints its seed; BERTH_SIM_SEED runs one alone.
  *
- * A new seed may draw one of the combinations of three faults that are known to break an invariant (docs/limits.md).
- * `make sim SEED=360078 RUNS=1` shows one.
+ * If a seed breaks an invariant, fix the cause or add the combination to scenarios/three-faults.test.ts.
  */
 export function testRandomFaults(seedFactor: number): void {
   let runs = 0;

@@ -9,7 +9,7 @@ import type { ServiceEndpoints } from "../../../speaker/eligibility/endpoints.ts
 import type { NodeObjectInfo } from "../../../speaker/eligibility/node.ts";
 import type { HolderIntent, ReadResult, WriteResult } from "../../../speaker/layer2/election/types.ts";
 import type { Mutation } from "../mutation/mutation.ts";
-import { type Change, type Kind, SimStore } from "./store.ts";
+import { type Change, KINDS, type Kind, SimStore } from "./store.ts";
 import type { Timeline } from "./timeline.ts";
 import { stableStringify, type Transcript } from "./transcript.ts";
 
@@ -270,8 +270,9 @@ export class SimApi {
   }
 
   /** The node's current watches stay open but deliver nothing more. Its calls and new watches still work. */
-  stallWatches(node: string): void {
-    for (const monitor of this.#monitors) if (monitor.node === node) monitor.from = Number.POSITIVE_INFINITY;
+  stallWatches(node: string, kinds = KINDS): void {
+    for (const monitor of this.#monitors)
+      if (monitor.node === node && kinds.includes(monitor.kind)) monitor.from = Number.POSITIVE_INFINITY;
   }
 
   /** Drops the node's open connections without notifying either end, as a stateful router may. */
