@@ -4,7 +4,8 @@ import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.t
 import { longTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
-import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, settledCluster } from "../fixtures.ts";
+import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, runUntil, settledCluster } from "../fixtures.ts";
+import type { Cluster } from "../world/cluster.ts";
 import { nodeObject } from "../world/objects.ts";
 
 const SEEDS = firstSeeds(IS_FULL ? 7 : 1);
@@ -59,33 +60,45 @@ describe("a paused holder was replaced, and the new holder's process has changed
   );
 });
 
-longTest(
-  "if a frozen holder resumes during a short API outage and neither node is confirmed in time, one of them continues",
-  () => {
-    function run(seed: number): { readonly longestOverlapMs: number; readonly longestGapMs: number } {
-      const { cluster, holder } = settledCluster({ seed });
-      const [process] = cluster.processes.get(holder) ?? [];
-      cluster.setApiUp(false);
-      cluster.run(1_000);
-      process?.freeze();
-      cluster.run(6_000);
-      expect(cluster.invariants.announcingNodes(ADDRESS)).not.toContain(holder);
-      process?.thaw();
-      cluster.run(2_000);
-      cluster.api.slowMs = 2_000;
-      cluster.setApiUp(true);
-      cluster.resetOutages();
-      cluster.run(10_000);
-      expect(allViolations(cluster)).toEqual([]);
-      return cluster.invariants;
-    }
-    // The API server's random latency decides whether both nodes withdraw, and how soon one of them resumes. Every run
-    // must keep the invariants, and some run must show a node resuming before its read has timed out.
-    const hasResumedAtOnce = firstSeeds(200).some((seed) => {
-      const { longestOverlapMs, longestGapMs } = run(seed);
-      return longestOverlapMs > 200 && longestGapMs > 0 && longestGapMs < 500;
+/** Makes writes of the holder record fail and its reads take 1.9 s, until the returned function is called. */
+function slowDownRecords({ api, timeline }: Cluster): () => void {
+  const { call, compareAndSet } = api;
+  const callAtOnce = call.bind(api) as typeof call;
+  // The invariants allow a gap after a conflict only if the server counts as slow.
+  api.slowMs = 1;
+  api.compareAndSet = () => ({ kind: "unknown" });
+  api.call = (node, verb, operation, reply) =>
+    callAtOnce(node, verb, operation, (result, error) => {
+      const isRecord = result instanceof Object && "vip" in result;
+      timeline.after(isRecord ? 1_900 : 0, () => reply(result, error));
     });
-    expect(hasResumedAtOnce).toBe(true);
+  return () => Object.assign(api, { call, compareAndSet, slowMs: 0 });
+}
+
+test.each(SEEDS)(
+  "if a frozen holder resumes and both nodes withdraw, one continues without waiting for its read (seed %i)",
+  (seed) => {
+    const { cluster, holder } = settledCluster({ seed });
+    const announcing = () => cluster.invariants.announcingNodes(ADDRESS);
+    cluster.setApiUp(false);
+    injectFault(cluster, "freeze", holder, 6_000);
+    cluster.run(8_000);
+    const [newHolder = ""] = announcing();
+    expect(newHolder).not.toBe(holder);
+    const speedUpRecords = slowDownRecords(cluster);
+    cluster.setApiUp(true);
+    cluster.resetOutages();
+    // The record still names the first holder, so its read makes it announce again.
+    runUntil(cluster, () => announcing().includes(holder), 10_000, 0.1);
+    // Each node sees the other announce, and neither read returns in time.
+    cluster.network.announce(newHolder, ADDRESS, "request");
+    runUntil(cluster, () => announcing().length === 0, 500);
+    cluster.run(3_000);
+    speedUpRecords();
+    cluster.run(10_000);
+    // The last of three candidates waits up to 350 ms and then probes for 300 ms, with 2 % clock drift.
+    expect(cluster.invariants.longestGapMs).toBeLessThanOrEqual(665);
+    expect(allViolations(cluster)).toEqual([]);
   },
 );
 
