@@ -31,3 +31,10 @@ test("a report counts until its Lease expires, even if the Lease was seen only o
   liveness.expireReports(10_000);
   expect(liveness.suspicion("n2", 10_000)).toBeUndefined();
 });
+
+test("a node has returned 3 s after its kubelet's renewal, when its Node has the new boot ID", () => {
+  const kubelets = seenAt(0);
+  kubelets.observe("n1", { instance: "n1", renewTime: "2", leaseSeconds: 10 }, 60_000);
+  const liveness = new NodeLiveness(seenAt(0), kubelets);
+  expect([62_999, 63_000].map((nowMs) => liveness.hasReturned("n1", 50_000, nowMs))).toEqual([false, true]);
+});

@@ -85,6 +85,14 @@ describe("a node that a speaker reports gone", () => {
     expect(cluster.notReady()).toContain("web-n2");
   });
 
+  test("has no further batch of pods marked once it renews its Lease", async () => {
+    await start();
+    cluster.service("many", ["many-n1", ...Array.from({ length: 20 }, (_, index) => `many${index}-n2`)]);
+    cluster.beforeWrite = () => cluster.renew("n2");
+    await killAndReport();
+    expect(cluster.warnings).toHaveLength(8);
+  });
+
   test("keeps its pods ready if its Lease has a renewal that the watch has missed", async () => {
     await start();
     cluster.renew("n2", false);

@@ -80,6 +80,13 @@ describe("a dead node", () => {
   });
 });
 
+test("a confirmed node that renews with a new speaker is no longer confirmed, so its new connections stay", () => {
+  const confirmed = updateDeadNodes(DEAD, withVerdict(HEALTHY, "n3", { reportedMs: 6_000 }), 6_000);
+  const restarted = updateDeadNodes(confirmed, withRenewal(HEALTHY, "n3", 60_000, "new/1"), 60_000);
+  expect(confirmed.get("n3")).toMatchObject({ isConfirmed: true });
+  expect(restarted.get("n3")).toMatchObject({ isConfirmed: false, restartedMs: 60_000 });
+});
+
 test("a node that misses its renewals is confirmed only while it is gone on every network", () => {
   const onOne = withRenewal(withVerdict(TWO_NETWORKS, "n3", { reportedMs: 6_000 }), "n1", 5_000);
   const onBoth = withVerdict(onOne, "n3", { reportedMs: 6_000 }, "eth1");

@@ -216,9 +216,9 @@ describe("the list", () => {
     expect(cluster.vipTable()).toEqual([`${FIRST} of lan: default/web`]);
   });
 
-  test("stays valid if a user edits the server in a VirtualIP", async () => {
+  test.each(["router", "fd00::1"])("stays valid if a user changes the server in a VirtualIP to %s", async (server) => {
     const cluster = await leasedCluster();
-    cluster.editVip(FIRST, { spec: { dhcp: { server: "router" } } });
+    cluster.editVip(FIRST, { spec: { dhcp: { server } } });
     cluster.deliverWatchEvents();
     expect(cluster.requests()).toHaveLength(1);
   });

@@ -58,6 +58,16 @@ describe("the first prefix", () => {
     ]);
   });
 
+  test("half of the nodes are no majority", async () => {
+    const cluster = new LanCluster();
+    cluster.advertise([A], ["n1", "n2"]);
+    cluster.advertise([], ["n3", "n4"]);
+    cluster.dynamicPool();
+    await cluster.settle();
+    expect(cluster.prefix()).toBeUndefined();
+    expect(cluster.prefixCondition()).toMatch(/^False TooFewNodes: .* only 2 of 4 selected nodes/);
+  });
+
   test("only the selected nodes and interfaces count", async () => {
     const cluster = new LanCluster();
     cluster.advertise([C], ["n2", "n3"]);
