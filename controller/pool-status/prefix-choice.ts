@@ -6,13 +6,14 @@
 import { parseIp } from "../../lib/address/ip.ts";
 import { formatIpv6Prefix, parseIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";
 import { matchesGlob } from "../../lib/model/selector.ts";
-import { parseInterfaces } from "../../lib/model/speaker-interface.ts";
+import { parseInterfaces, type SpeakerInterface } from "../../lib/model/speaker-interface.ts";
 import type { RawNodeNetworks } from "../../lib/model/speaker-lease.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { type DynamicIPv6, parseAllowedPrefix } from "../ipam/pools/dynamic-ipv6.ts";
 
 const MAX_NAMES_PER_MESSAGE = 8;
-const ACCEPT_RA_HINT = "Set the sysctl net.ipv6.conf.INTERFACE.accept_ra to 2, or enable it in the network manager";
+const ACCEPT_RA_HINT =
+  "Set the sysctl net.ipv6.conf.INTERFACE.accept_ra to 2, or enable it in the network manager. With DHCPv6, renew the nodes' addresses";
 
 type InterfaceNames = { readonly name: string; readonly altNames?: readonly string[] | undefined };
 
@@ -51,6 +52,9 @@ export type PrefixChoice = { readonly message: string } & (
 /**
  * The subnets that identify the network of the prefix: all those of each interface that has an address in it. Nodes may
  * drop that address when the prefix is withdrawn, so if none has one, the `previous` result identifies the interfaces.
+ *
+ * DHCPv6 replaces a /128 in one step, which can leave an interface without IPv4 none of its previous subnets. The result
+ * therefore also lists such interfaces by MAC, until the prefix changes.
  */
 export function subnetsBeside(
   prefix: string | undefined,
@@ -62,10 +66,19 @@ export function subnetsBeside(
   const interfaces = leases
     .flatMap(({ interfacesJson }) => parseInterfaces(interfacesJson))
     .filter((link) => isSelected(link, globs));
-  const inPrefix = interfaces.filter(({ subnets }) => subnets.includes(prefix));
+  const inPrefix = interfaces.filter((link) => link.subnets.includes(prefix) || hasAddressIn(link, prefix));
   const onNetwork =
     inPrefix.length > 0 ? inPrefix : interfaces.filter(({ subnets }) => subnets.some((one) => previous.has(one)));
-  return new Set(onNetwork.flatMap(({ subnets }) => subnets));
+  const keyOf = ({ mac }: SpeakerInterface) => `${prefix} ${mac}`;
+  const byMac = [
+    ...inPrefix.filter(({ address4, subnets }) => address4 === "" && subnets.some((one) => one.endsWith("/128"))),
+    ...interfaces.filter((link) => previous.has(keyOf(link))),
+  ];
+  return new Set([...[...onNetwork, ...byMac].flatMap(({ subnets }) => subnets), ...byMac.map(keyOf)]);
+}
+
+function hasAddressIn({ addresses }: SpeakerInterface, prefix: string): boolean {
+  return addresses.map(parseIp).some((ip) => ip.ok && ip.value.family === 6 && formatIpv6Prefix(ip.value) === prefix);
 }
 
 function isSelected({ name, altNames = [] }: InterfaceNames, globs: readonly string[]): boolean {
@@ -90,14 +103,13 @@ export function readReport(
   let isDisconnected = false;
   for (const { interface: name, prefix } of entries) {
     const link = interfaces.find((one) => one.name === name);
-    const { addresses = [], subnets = [], carrier = false } = link ?? {};
+    const { subnets = [], carrier = false } = link ?? {};
     if (!isSelected(link ?? { name }, globs)) continue;
     isDisconnected ||= !carrier && prefix === current;
     if (!carrier) continue;
     const isOnNetwork = prefix === current || network.size === 0 || subnets.some((subnet) => network.has(subnet));
     (isOnNetwork ? advertised : elsewhere).add(prefix);
-    if (addresses.map(parseIp).some((ip) => ip.ok && ip.value.family === 6 && formatIpv6Prefix(ip.value) === prefix))
-      configured.add(prefix);
+    if (link !== undefined && hasAddressIn(link, prefix)) configured.add(prefix);
   }
   if (isDisconnected && !advertised.has(current ?? "")) return undefined;
   return { node: lease.node, advertised, configured, elsewhere };

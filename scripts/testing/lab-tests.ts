@@ -53,7 +53,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "dhcp-on-node": 40,
   "dhcp-udhcpd": 185,
   diagnosis: 190,
-  "dynamic-ipv6": 270,
+  "dynamic-ipv6": 340,
   "early-sigterm": 90,
   examples: 90,
   failover: 125,
@@ -96,6 +96,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** The same for the first two releases, and for those in between. */
   "update-older": 590,
   "update-previous": 300,
+  /** An update of nodes whose IPv6 addresses are /128s. */
+  "update-on-link": 80,
   uplink: 120,
   "wrong-subnet": 120,
   /**

@@ -84,8 +84,9 @@ export function networkKey({ address, prefixLength }: Cidr): string {
 }
 
 /** The `networkKey` of the subnet that contains the address. */
-export function subnetKey({ address, prefixLength }: LinkAddress): string {
-  const cidr = parseCidr(`${address}/${prefixLength}`);
+export function subnetKey(own: LinkAddress): string {
+  const prefixLength = own.onLinkLength ?? own.prefixLength;
+  const cidr = parseCidr(`${own.address}/${prefixLength}`);
   if (!cidr.ok) return "";
   const { family, first } = cidrRange(cidr.value);
   return networkKey({ address: { family, value: first }, prefixLength });

@@ -36,6 +36,8 @@ export interface LinkAddress {
   /** The node's own address, in canonical form. */
   readonly address: string;
   readonly prefixLength: number;
+  /** For a /128, the length of the on-link prefix that contains it, read from the routing table. */
+  readonly onLinkLength?: number | undefined;
   /**
    * The metric of the connected route. It comes from IFA_RT_PRIORITY. If the kernel reports none it is 0, until
    * withRouteMetrics fills it in from the routing table.

@@ -9,7 +9,7 @@ import { signal } from "../lab/host/processes.ts";
 import { berthNamespace, target } from "./berth.ts";
 import { type Addresses, addressesOf, DynamicPool, newPrefix, renumbered } from "./dynamic-pool.ts";
 import { useTenant } from "./fixture.ts";
-import { onNodes } from "./manifests.ts";
+import { manualPool, onNodes } from "./manifests.ts";
 import { expectNoFailedConnections } from "./undisturbed.ts";
 
 const ns = "dynamic-ipv6";
@@ -128,6 +128,50 @@ describe("a pool with dynamicIPv6", () => {
       const { router, addresses } = await start(kind);
       await expectEvents(addresses, await expectRenumbering(addresses, () => router.boot(ULA, second)));
     });
+  });
+
+  test("serves nodes that have only a /128, through a router outage and a new prefix", async () => {
+    await network.acceptAdvertisements();
+    const router = await network.addManagedRouter(first);
+    await network.addHostAddresses(first);
+    await pool.create();
+    const addresses = await pool.untilServing(first);
+    await expectNoRenumbering(addresses, async () => {
+      await router.powerOff();
+      await berth.restartSpeakers();
+      await router.boot(first);
+    });
+    await expectRenumbering(addresses, async () => {
+      await router.renumber(second);
+      await untilCondition("NoNodeAddress: ");
+      await untilCondition("DHCPv6");
+      await network.addHostAddresses(second);
+    });
+  }, 240_000);
+
+  test("a static pool follows the on-link route of nodes that have only a /128", async () => {
+    const address = addressIn(first, "::2:1");
+    const untilNoInterface = () =>
+      lab.waitUntil(`${address} to report NoInterface`, async () => {
+        const { status } = await berth.vip(address);
+        return status?.conditions?.some(({ reason }) => reason === "NoInterface") === true;
+      });
+    await network.acceptAdvertisements();
+    await network.addHostAddresses(first);
+    await berth.apply(
+      manualPool(pool.name, [`${address}/128`]),
+      tenant.serviceManifest("static", pool.name, { ipFamilies: ["IPv6"] }),
+    );
+    await untilNoInterface();
+
+    const router = await network.addManagedRouter(first);
+    await berth.expectReachable(address);
+    expect(await berth.cli("c1", ["explain", "-n", ns, "svc/static"])).toMatchObject({ code: 0 });
+
+    await router.renumber();
+    await untilNoInterface();
+    await router.renumber(first);
+    await berth.expectReachable(address);
   });
 
   test("keeps its addresses if only the ULA remains, and while the router is down", async () => {

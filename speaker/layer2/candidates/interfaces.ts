@@ -29,7 +29,7 @@ export interface InterfaceInfo {
   readonly gateways?: readonly string[] | undefined;
   /** The routes by which replies to clients leave through the interface. They do not affect the election. */
   readonly routes?: readonly InterfaceRoute[] | undefined;
-  /** Connected networks, `network/length`, without link-local ones; sorted. */
+  /** Connected networks, `network/length`, without link-local ones; sorted. A /128 adds its on-link prefix too. */
   readonly subnets: readonly string[];
   readonly carrier: boolean;
   /** The node's own IPv6 link-local address on the interface; "" if there is none. */
@@ -68,11 +68,13 @@ export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo
 
 /**
  * Link-local addresses are ignored. The kernel gives them no metric, so every interface with IPv6 would tie for the
- * lowest.
+ * lowest. The on-link prefix of a /128 ranks behind every 32-bit metric, so that it never reorders interfaces that have
+ * other subnets.
  */
 function lowestRouteMetric(link: Link): number {
   return Math.min(
     ...link.addresses.filter(definesSubnet).map((linkAddress) => linkAddress.metric),
+    ...link.addresses.filter(({ onLinkLength }) => onLinkLength !== undefined).map(({ metric }) => 2 ** 32 + metric),
     Number.MAX_SAFE_INTEGER,
   );
 }
@@ -115,7 +117,8 @@ function toInterfaceInfo(link: Link): InterfaceInfo {
     if (!ip.ok) continue;
     if (rangeContains(LINK_LOCAL_6, ip.value)) linkLocal ||= linkAddress.address;
     else if (!rangeContains(LINK_LOCAL_4, ip.value)) {
-      subnets.add(formatSubnet(linkAddress.address, linkAddress.prefixLength));
+      const { address, prefixLength, onLinkLength = prefixLength } = linkAddress;
+      for (const length of [prefixLength, onLinkLength]) subnets.add(formatSubnet(address, length));
       if (linkAddress.temporary !== true) permanent.add(linkAddress.address);
       if (ip.value.family === 4) address4 ||= linkAddress.address;
     }
@@ -217,7 +220,12 @@ export function sharesSegment(own: NodeInterface, peer: NodeInterface): boolean 
   return allNames(own).some((name) => names.includes(name));
 }
 
-/** A host address (/32 or /128) does not count as a subnet. */
-function hasSubnet(iface: NodeInterface): boolean {
-  return iface.networks.some((network) => network.first !== network.last);
+/**
+ * A host address (/32 or /128) does not count as a subnet. Nor does the on-link prefix of a /128, because a peer on the
+ * same segment may lack that route, or be too old to report it.
+ */
+function hasSubnet({ networks, subnets, addresses }: NodeInterface): boolean {
+  const ipv6 = addresses.filter((address) => address.includes(":"));
+  const hasOnlyHosts6 = ipv6.length > 0 && ipv6.every((address) => subnets.includes(`${address}/128`));
+  return networks.some(({ family, first, last }) => first !== last && !(family === 6 && hasOnlyHosts6));
 }

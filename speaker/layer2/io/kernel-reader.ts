@@ -3,6 +3,7 @@
  * inputs to the main loop.
  */
 import { gatewaysByInterface, withGateways } from "../../host/gateways.ts";
+import { withOnLinkPrefixes } from "../../host/on-link-prefixes.ts";
 import { readFibTrie, readKernelSetting, readRouteTable } from "../../host/proc-files.ts";
 import { withProxyArp } from "../../host/proxy-arp.ts";
 import { withReturnRoutes } from "../../host/return-routes.ts";
@@ -73,7 +74,7 @@ export class KernelReader {
       const networks = parseLocalRoutes(readFibTrie(), localAddresses(this.#links));
       this.#postIfChanged({ type: "local-routes", networks }, networks);
     }
-    const linksWithProxyArp = withProxyArp(this.#links, routes, proxyArp);
+    const linksWithProxyArp = withProxyArp(withOnLinkPrefixes(this.#links, routes), routes, proxyArp);
     const linksWithGateways = withGateways(withRouteMetrics(linksWithProxyArp, routes), routes);
     const links = withReturnRoutes(linksWithGateways, routes);
     const broadcastLinks = links.filter((link) => link.broadcast);

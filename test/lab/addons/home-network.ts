@@ -23,10 +23,11 @@ export function addressIn(prefix: string, suffix: string): string {
   return prefix.replace("::/64", suffix);
 }
 
-function radvdConfig(prefixes: readonly string[], withdrawn: readonly string[]): string {
+function radvdConfig(prefixes: readonly string[], withdrawn: readonly string[], isManaged: boolean): string {
+  const autonomous = `AdvAutonomous ${isManaged ? "off" : "on"};`;
   const statements = [
-    ...withdrawn.map((prefix) => `prefix ${prefix} { AdvValidLifetime 0; AdvPreferredLifetime 0; };`),
-    ...prefixes.map((prefix) => `prefix ${prefix} {};`),
+    ...withdrawn.map((prefix) => `prefix ${prefix} { ${autonomous} AdvValidLifetime 0; AdvPreferredLifetime 0; };`),
+    ...prefixes.map((prefix) => `prefix ${prefix} { ${autonomous} };`),
   ];
   return `interface eth0 {\n  AdvSendAdvert on;\n  ${statements.join("\n  ")}\n};\n`;
 }
@@ -37,9 +38,11 @@ const DNSMASQ_CONFIG = "port=0\ninterface=eth0\nleasefile-ro\nenable-ra\ndhcp-ra
 class HomeRouter {
   readonly #kind: HomeRouterKind;
   readonly #host: RouterHost;
+  readonly #isManaged: boolean;
   #prefixes: readonly string[] = [];
 
-  constructor(kind: HomeRouterKind, host: RouterHost) {
+  constructor(kind: HomeRouterKind, host: RouterHost, isManaged = false) {
+    this.#isManaged = isManaged;
     this.#kind = kind;
     this.#host = host;
   }
@@ -88,7 +91,7 @@ class HomeRouter {
       const file = installation.write("dnsmasq.conf", DNSMASQ_CONFIG);
       return installation.program("usr/sbin/dnsmasq", "--no-daemon", `--conf-file=${file}`);
     }
-    const file = installation.write("radvd.conf", radvdConfig(this.#prefixes, withdrawn));
+    const file = installation.write("radvd.conf", radvdConfig(this.#prefixes, withdrawn, this.#isManaged));
     const flags = ["--nodaemon", "--logmethod=stderr", `--config=${file}`, `--pidfile=${installation.path("pid")}`];
     return installation.program("usr/sbin/radvd", ...flags);
   }
@@ -125,6 +128,21 @@ export class HomeNetwork {
     const router = new HomeRouter(kind, await this.#addHost(await unpackedPackages("home-routers", PACKAGES)));
     await router.boot(...prefixes);
     return router;
+  }
+
+  /** Connects a radvd that advertises these prefixes as on-link, but without the autonomous flag that allows SLAAC. */
+  async addManagedRouter(...prefixes: readonly string[]): Promise<HomeRouter> {
+    const router = new HomeRouter("radvd", await this.#addHost(await unpackedPackages("home-routers", PACKAGES)), true);
+    await router.boot(...prefixes);
+    return router;
+  }
+
+  /** Gives each node a /128 in the prefix, as a DHCPv6 client does. */
+  async addHostAddresses(prefix: string): Promise<void> {
+    for (const [index, { namespace }] of this.#lab.nodes.entries()) {
+      const address = addressIn(prefix, `::d:${index + 1}`);
+      await batch(namespace, [`addr add ${address}/128 dev eth0 noprefixroute ${LIFETIMES}`]);
+    }
   }
 
   async addDhcpServer(kind: DhcpServerKind, settings?: Partial<DhcpSettings>): Promise<DhcpServer> {
