@@ -1,7 +1,7 @@
 /** The controller's API calls. Each is one request with its preconditions, and none makes a decision. */
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
-import { apiPath } from "../../lib/kube/path.ts";
+import { apiPath, pointerSegment } from "../../lib/kube/path.ts";
 import { conditionJson, type DesiredCondition, stampCondition, withCondition } from "../../lib/model/conditions.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { type IPPool, parseIPPool } from "../../lib/model/ip-pool.ts";
@@ -15,6 +15,7 @@ import {
 } from "../../lib/model/meta.ts";
 import type { Ingress, Service } from "../../lib/model/service.ts";
 import {
+  AWAITS_POOL_ANNOTATION,
   parseVirtualIP,
   type VirtualIP,
   type VirtualIPSpec,
@@ -23,7 +24,7 @@ import {
 } from "../../lib/model/virtual-ip.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { ASSIGNED_CONDITION } from "../ipam/allocation/published.ts";
-import type { ObjectVersion, ServiceWrite } from "../ipam/assignment/effects.ts";
+import type { ObjectVersion, ServiceWrite, VipCreation, VipUpdate } from "../ipam/assignment/effects.ts";
 import { parseServiceWithRelevantAnnotations } from "../ipam/rules/relevant-annotations.ts";
 
 const WRITE_OPTIONS = { query: { fieldManager: FIELD_MANAGER } };
@@ -58,19 +59,23 @@ export async function readPool(api: KubeApi, name: string): Promise<IPPool | und
 }
 
 /** Rejects with "conflict" if the name, and so the address, is taken. */
-export async function createVip(api: KubeApi, name: string, spec: VirtualIPSpec): Promise<VirtualIP> {
-  return parseOrThrow(await api.create(vipPath(), virtualIPJson(name, spec), vipWriteOptions(spec)), parseVirtualIP);
+export async function createVip(api: KubeApi, { name, spec, awaitsPool }: VipCreation): Promise<VirtualIP> {
+  const body = virtualIPJson(name, spec, awaitsPool);
+  return parseOrThrow(await api.create(vipPath(), body, vipWriteOptions(spec)), parseVirtualIP);
 }
 
 /**
  * Replaces the spec only if the VirtualIP is still at `version`, since another reconcile or controller may be adding a
  * Service.
  */
-export async function updateVip(api: KubeApi, version: ObjectVersion, spec: VirtualIPSpec): Promise<VirtualIP> {
+export async function updateVip(api: KubeApi, { spec, hasFoundPool, ...version }: VipUpdate): Promise<VirtualIP> {
   const patch = [
     { op: "test", path: "/metadata/uid", value: version.uid },
     { op: "test", path: "/metadata/resourceVersion", value: version.resourceVersion },
     { op: "replace", path: "/spec", value: virtualIPSpecJson(spec) },
+    ...(hasFoundPool
+      ? [{ op: "remove", path: `/metadata/annotations/${pointerSegment(AWAITS_POOL_ANNOTATION)}` }]
+      : []),
   ];
   return parseOrThrow(await api.patch(vipPath(version.name), "json", patch, vipWriteOptions(spec)), parseVirtualIP);
 }

@@ -36,7 +36,32 @@ function requestOf(context: PlanContext, listed: ListedLease): DhcpRequest {
   };
   const decline = [report?.lease?.address, listed.vip?.address].find(mustDecline);
   const lease = mustDecline(listed.vip?.address) ? undefined : storedLease(listed, report);
-  return { mac: listed.mac, hostname: hostnameOf(context, listed), lease, decline };
+  const services = servicesOf(context, listed);
+  const isRequested = (address: string) => allocations.requesters.get(address)?.isDisjointFrom(listed.users) === false;
+  const addresses = wantedAddresses(context, listed, services).filter((address) => address !== decline);
+  const requested = lease === undefined ? addresses[0] : addresses.find(isRequested);
+  return { mac: listed.mac, hostname: hostnameOf(context, listed, services), lease, requested, decline };
+}
+
+/**
+ * The addresses that the Services have come first, so that an unmet request cannot cost them one. They are also read
+ * from the needs, because the list can be published before a VirtualIP is restored.
+ */
+function wantedAddresses(
+  { allocations }: PlanContext,
+  { mac, vip }: ListedLease,
+  services: readonly Service[],
+): readonly string[] {
+  const needs = services.flatMap(({ meta }) => allocations.dhcp.needs.get(serviceKey(meta)) ?? []);
+  const needed = needs.filter((need) => need.mac === mac).flatMap(({ address }) => address ?? []);
+  return [...(vip ? [vip.address] : []), ...needed.filter((address) => allocations.claims.has(address)), ...needed];
+}
+
+/** Oldest first. */
+function servicesOf({ serviceOf }: PlanContext, { users }: ListedLease): readonly Service[] {
+  const sortKey = ({ meta }: Service) => `${meta.creationTimestamp} ${serviceKey(meta)}`;
+  const services = [...users].flatMap((key) => serviceOf?.(key) ?? []);
+  return services.sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1));
 }
 
 function storedLease({ vip }: ListedLease, report: NodeDhcpReport | undefined): DhcpLease | undefined {
@@ -48,10 +73,7 @@ function storedLease({ vip }: ListedLease, report: NodeDhcpReport | undefined): 
 }
 
 /** The oldest Service that has a valid annotation names the lease, so that a newcomer cannot replace that name. */
-function hostnameOf({ allocations, serviceOf }: PlanContext, { pool, vip, users }: ListedLease): string {
-  const sortKey = ({ meta }: Service) => `${meta.creationTimestamp} ${serviceKey(meta)}`;
-  const services = [...users].flatMap((key) => serviceOf?.(key) ?? []);
-  services.sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1));
+function hostnameOf({ allocations }: PlanContext, { pool, vip }: ListedLease, services: readonly Service[]): string {
   const annotated = services.map(parseHostname).find((hostname) => hostname.ok && hostname.value !== "");
   if (annotated?.ok === true) return annotated.value;
   const [oldest] = services;

@@ -84,11 +84,11 @@ async function executeEffect(
   switch (effect.type) {
     case "create-vip":
       return replanIfVipExists(deps, effect.name, async () => {
-        observe({ type: "vip", name: effect.name, vip: await createVip(api, effect.name, effect.spec) });
+        observe({ type: "vip", name: effect.name, vip: await createVip(api, effect) });
       });
     case "update-vip":
       return replanIfVipChanged(deps, effect, async () => {
-        observe({ type: "vip", name: effect.name, vip: await updateVip(api, effect, effect.spec) });
+        observe({ type: "vip", name: effect.name, vip: await updateVip(api, effect) });
       });
     case "delete-vip":
       return replanIfVipChanged(deps, effect, async () => {

@@ -20,6 +20,11 @@ export const RENUMBER_MAX_LENGTH = 63;
  * epoch, so the request is carried out once.
  */
 export const MOVE_TO_ANNOTATION = "berth.dev/move-to";
+/**
+ * Marks an IPv4 address that the controller restored from a Service's status before its pool existed. If that pool
+ * arrives with `spec.dhcp`, the address gets a lease, unlike a static address whose pool is changed to DHCP.
+ */
+export const AWAITS_POOL_ANNOTATION = "berth.dev/awaits-pool";
 
 /** These two limits are in the VirtualIP schema. The second follows from the ring size in speaker/nftables/rules.ts. */
 export const SOURCE_RANGES_MAX = 256;
@@ -216,11 +221,11 @@ export function holderJson(holder: Holder): Json {
 }
 
 /** The whole object, for a create request. `name` must be the name derived from the address. */
-export function virtualIPJson(name: string, spec: VirtualIPSpec): Json {
+export function virtualIPJson(name: string, spec: VirtualIPSpec, awaitsPool = false): Json {
   return {
     apiVersion: API_VERSION,
     kind: "VirtualIP",
-    metadata: { name },
+    metadata: awaitsPool ? { name, annotations: { [AWAITS_POOL_ANNOTATION]: "true" } } : { name },
     spec: virtualIPSpecJson(spec),
   };
 }

@@ -10,6 +10,8 @@ import type { ReservedAddress } from "../pools/reserved-addresses.ts";
 export interface LeaseNeed {
   readonly mac: string;
   readonly pool: string;
+  /** The address that the Service has or requests. */
+  readonly address?: string | undefined;
 }
 
 export interface NodeDhcpReport extends DhcpReport {
@@ -28,7 +30,7 @@ export interface DhcpState {
   serviceCidrs: readonly ClusterRange[];
 }
 
-export interface ListedLease extends LeaseNeed {
+export interface ListedLease extends Omit<LeaseNeed, "address"> {
   /** The newest VirtualIP with this MAC. Undefined while the Services wait. */
   readonly vip: VirtualIP | undefined;
   /** The Services that have or need the lease, as `namespace/name`. */

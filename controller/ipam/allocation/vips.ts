@@ -5,7 +5,7 @@ import { findCondition } from "../../../lib/model/conditions.ts";
 import { parseForeignHost } from "../../../lib/model/messages.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
-import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import { AWAITS_POOL_ANNOTATION, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 
 const MAX_SERVICES_PER_MESSAGE = 4;
 const EXPANDED_IPV6_NAME = /^([0-9a-f]{4}-){7}[0-9a-f]{4}$/;
@@ -51,4 +51,8 @@ export function knownForeignMac(vip: VirtualIP | undefined): string {
 
 export function formatServices(vip: VirtualIP): string {
   return joinWithLimit(vip.services.map(serviceKey), MAX_SERVICES_PER_MESSAGE) || "no Service";
+}
+
+export function awaitsPool({ meta }: VirtualIP): boolean {
+  return meta.annotations[AWAITS_POOL_ANNOTATION] !== undefined;
 }

@@ -10,6 +10,7 @@ import { formatLeaseMac, formatLeaseWait, formatNoOffer } from "../../../lib/mod
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { type Allocations, claimsOn, ownerOf } from "../allocation/allocations.ts";
 import { type LeaseNeed, listLeases } from "../allocation/dhcp-leases.ts";
+import { awaitsPool } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
 import type { ActivePool } from "../pools/pools.ts";
 import { boundAddress, declineReason, findDhcpPool, leaseRuleProblem, macOfService } from "../rules/dhcp-rules.ts";
@@ -29,7 +30,11 @@ export function followLease(context: PlanContext, service: Service, current: Cur
   const stays = ip === undefined || sameIp(ip, current.ip) || explainStay(allocations, lease, current.ip, ip);
   const predecessor = current.type === "create" ? undefined : current.vip;
   const next = stays ? undefined : takeAddress(context, service, pool, lease.mac, ip);
-  return next?.type === "create" ? { ...next, predecessor } : (next ?? { ...current, mac: lease.mac });
+  if (next !== undefined) return next.type === "create" ? { ...next, predecessor } : next;
+  const { mac } = lease;
+  return "vip" in current
+    ? { ...current, mac, vip: { ...current.vip, dhcp: { ...current.vip.dhcp, mac } } }
+    : { ...current, mac };
 }
 
 /** The lease that an address has in a pool with `spec.dhcp`. */
@@ -41,11 +46,10 @@ export function leaseOf(context: PlanContext, service: Service, address: Current
   if (pool === undefined) return undefined;
   // If the VirtualIP was lost, the previous plan knows its MAC, unless the controller has restarted since.
   const previous = allocations.dhcp.needs.get(serviceKey(service.meta))?.find((need) => need.pool === name);
-  const mac =
-    address.type === "create"
-      ? (address.mac ?? previous?.mac ?? macOfService(context, pool, service.meta))
-      : address.vip.dhcp?.mac;
-  return mac === undefined ? undefined : { mac, pool: name };
+  const stored = address.type === "create" ? address.mac : address.vip.dhcp?.mac;
+  const mayLease = address.type === "create" || awaitsPool(address.vip);
+  const mac = stored ?? (mayLease ? (previous?.mac ?? macOfService(context, pool, service.meta)) : undefined);
+  return mac === undefined ? undefined : { mac, pool: name, address: formatIp(address.ip) };
 }
 
 /** Why the Services on `current` do not move to the address that the server now leases, or undefined if they do. */

@@ -17,14 +17,14 @@ export interface ObjectVersion {
 
 export type Effect =
   /** If the name already exists, the API server refuses. The controller then reads that object and plans again. */
-  | { readonly type: "create-vip"; readonly name: string; readonly spec: DesiredVipSpec }
+  | VipCreation
   /**
    * Refused if the object has changed since the plan was made, because two Services' reconciles may write to it at
    * once. An update that removes the Service from the VirtualIP always comes after a `write-service` or
    * `confirm-service`. Those two effects fail if the cached Service is stale, so a stale cache cannot release an
    * address.
    */
-  | (ObjectVersion & { readonly type: "update-vip"; readonly spec: DesiredVipSpec })
+  | VipUpdate
   /**
    * Also refused if the object has changed, for example because a node has started to announce the address. Follows a
    * `confirm-service`.
@@ -44,6 +44,21 @@ export type Effect =
   | { readonly type: "confirm-prefix"; readonly pool: string; readonly prefix: string }
   /** Emits a Warning event on the Service. */
   | { readonly type: "warn"; readonly reason: string; readonly message: string };
+
+export interface VipCreation {
+  readonly type: "create-vip";
+  readonly name: string;
+  readonly spec: DesiredVipSpec;
+  /** Sets AWAITS_POOL_ANNOTATION. */
+  readonly awaitsPool?: boolean;
+}
+
+export interface VipUpdate extends ObjectVersion {
+  readonly type: "update-vip";
+  readonly spec: DesiredVipSpec;
+  /** Removes AWAITS_POOL_ANNOTATION. */
+  readonly hasFoundPool?: boolean;
+}
 
 export interface Notice {
   readonly reason: string;

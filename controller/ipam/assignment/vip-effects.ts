@@ -5,10 +5,11 @@ import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { usedByText, type VirtualIP, type VirtualIPSpec, virtualIPSpecJson } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { type Owner, ownerOf } from "../allocation/allocations.ts";
-import { poolOf } from "../allocation/allocator.ts";
+import { findPoolSpace, poolOf } from "../allocation/allocator.ts";
 import { claimedIps, publishedAddresses } from "../allocation/published.ts";
-import { holderOf } from "../allocation/vips.ts";
+import { awaitsPool, holderOf } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
+import { findDhcpPool } from "../rules/dhcp-rules.ts";
 import { createQuarantine } from "../rules/quarantine.ts";
 import { type AddressRequest, annotationName, IPS_ANNOTATIONS, sharingKeyOf } from "../rules/requests.ts";
 import { findJoinable } from "../rules/sharing.ts";
@@ -24,6 +25,7 @@ export function planVipWrite(
   context: PlanContext,
 ): readonly Effect[] {
   const sharingKey = sharingKeyOf(service);
+  const hasPool = ({ pool }: VirtualIPSpec) => findPoolSpace(context.allocations.allocator, pool) !== undefined;
   switch (decision.type) {
     case "create": {
       const { ip, pool, inUseBefore, predecessor, mac } = decision;
@@ -38,17 +40,20 @@ export function planVipWrite(
         dhcp: mac === undefined ? undefined : withReportedServer(context, { mac }, formatIp(ip)),
         ...inheritedSettings(pool),
       };
-      return [{ type: "create-vip", name: virtualIpName(ip), spec }];
+      return [{ type: "create-vip", name: virtualIpName(ip), spec, awaitsPool: ip.family === 4 && !hasPool(spec) }];
     }
     case "keep":
     case "join": {
       const { vip } = decision;
       const entry = buildServiceEntry(service, fulfilledRenumber(service, decision, request));
       const spec = buildVipSpec(vip, service, entry, sharingKey, context);
+      // A Service that only joins the address leaves the lease to one that has it.
+      const lacksLease = spec.dhcp === undefined && findDhcpPool(context.allocations, spec.pool) !== undefined;
+      const hasFoundPool = awaitsPool(vip) && hasPool(spec) && !lacksLease;
       // A decision for a DHCP lease can have a modified copy of the VirtualIP.
-      if (isSpecUpToDate(context.allocations.vips.get(vip.meta.name) ?? vip, spec)) return [];
+      if (!hasFoundPool && isSpecUpToDate(context.allocations.vips.get(vip.meta.name) ?? vip, spec)) return [];
       const { name, uid, resourceVersion } = vip.meta;
-      return [{ type: "update-vip", name, uid, resourceVersion, spec }];
+      return [{ type: "update-vip", name, uid, resourceVersion, spec, hasFoundPool }];
     }
     case "await":
     case "none":

@@ -15,8 +15,11 @@ const RESERVED = "10.0.0.50";
 /** `client` names the node that has the role. Only nodes in `alive` reach the API server and the DHCP server. */
 class WiredCluster extends DhcpCluster {
   #nextHost = 100;
-  readonly #serve: Server = ({ type, mac, address }) => {
-    if (type === "discover" && !this.leases.has(mac)) this.leases.set(mac, `10.0.0.${this.#nextHost++}`);
+  /** The addresses that the server offers to a new client that asks for them. */
+  readonly grantable = new Set<string>();
+  readonly #serve: Server = ({ type, mac, address = "" }) => {
+    if (type === "discover" && !this.leases.has(mac))
+      this.leases.set(mac, this.grantable.has(address) ? address : `10.0.0.${this.#nextHost++}`);
     const leased = this.leases.get(mac) ?? "";
     return type === "request" && address !== leased ? { type: "nak" } : { address: leased, seconds: 3600 };
   };
@@ -107,4 +110,20 @@ longTest("a Service whose new address is in use ends up with a usable one", asyn
   reportForeignHost(cluster, RESERVED);
   await cluster.run(15);
   expect([cluster.declined, cluster.addresses("web")]).toEqual([[RESERVED], ["10.0.0.101"]]);
+});
+
+longTest("a reinstallation regains the address from a server that has lost its leases", async () => {
+  const cluster = await wiredCluster();
+  cluster.process.die();
+  cluster.deletePool("lan");
+  cluster.deleteVip(FIRST);
+  cluster.leases.clear();
+  cluster.grantable.add(FIRST);
+  for (const node of cluster.lans.keys()) cluster.lans.set(node, new FakeLan());
+  cluster.restart();
+  await cluster.run(3);
+  cluster.dhcpPool();
+  await cluster.run(8);
+  expect([cluster.addresses("web"), [...cluster.leases.values()]]).toEqual([[FIRST], [FIRST]]);
+  expect(cluster.vipCondition(FIRST, "Leased")).toMatch(/^True Bound/);
 });
