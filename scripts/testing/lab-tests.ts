@@ -51,6 +51,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "dhcp-home": 480,
   "dhcp-kea": 170,
   "dhcp-on-node": 40,
+  "dhcp-requests": 300,
   "dhcp-udhcpd": 185,
   diagnosis: 190,
   "dynamic-ipv6": 340,

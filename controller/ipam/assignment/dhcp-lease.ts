@@ -9,15 +9,23 @@ import { formatIp, type Ip, sameIp, virtualIpName } from "../../../lib/address/i
 import { formatLeaseMac, formatLeaseWait, formatNoOffer } from "../../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { type Allocations, claimsOn, ownerOf } from "../allocation/allocations.ts";
+import { poolOf } from "../allocation/allocator.ts";
 import { type LeaseNeed, listLeases } from "../allocation/dhcp-leases.ts";
 import { awaitsPool } from "../allocation/vips.ts";
 import type { PlanContext } from "../context.ts";
 import type { ActivePool } from "../pools/pools.ts";
-import { boundAddress, declineReason, findDhcpPool, leaseRuleProblem, macOfService } from "../rules/dhcp-rules.ts";
+import {
+  boundAddress,
+  declineReason,
+  describeUnavailable,
+  findDhcpPool,
+  leaseRuleProblem,
+  macOfService,
+} from "../rules/dhcp-rules.ts";
 import { resolvePool } from "../rules/pool-source.ts";
 import { type AddressRequest, sharingKeyOf } from "../rules/requests.ts";
-import { joinRefusal, shareRefusal } from "../rules/sharing.ts";
-import type { Problem } from "./problems.ts";
+import { canShareWith, joinRefusal, shareRefusal } from "../rules/sharing.ts";
+import { explainOwner, type Problem, reservedProblem } from "./problems.ts";
 import { type AllocationResult, type CurrentAddress, poolNameOf } from "./service-address.ts";
 
 /** Sets `mac` if the address is leased, and returns the server's new address instead if the Service can move to it. */
@@ -102,6 +110,35 @@ export function chooseDhcpPool(
     .find((pool) => leaseRuleProblem(context, service, pool) === undefined);
 }
 
+/**
+ * Asks a DHCP server for a requested address that no pool lists. Undefined if the Service can use no DHCP pool. Any
+ * address could be the server's, so the request does not select a pool with `autoAssign: false`.
+ */
+export function allocateRequestedLease(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  request: AddressRequest,
+  current: CurrentAddress | undefined,
+): AllocationResult | undefined {
+  const { allocations } = context;
+  if (ip.family !== 4 || poolOf(allocations.allocator, ip) !== undefined) return undefined;
+  const pool =
+    findOwnDhcpPool(context, current, request) ??
+    chooseDhcpPool(context, service, request, undefined) ??
+    allocations.allocator.dhcpPools.find(({ name, autoAssign }) => request.pools?.includes(name) ?? autoAssign);
+  if (pool === undefined) return undefined;
+  const unavailable = describeUnavailable(allocations, pool.name, ip);
+  if (unavailable !== undefined) return { problem: reservedProblem(ip, unavailable) };
+  // Another load balancer may have assigned the address to this Service.
+  const owner = ownerOf(allocations, ip);
+  const isOwnClaim =
+    owner.type === "claim" &&
+    (owner.claim.uid === service.meta.uid || canShareWith(context, service, request.sharingKey, owner.claim.key, ip));
+  const problem = isOwnClaim ? undefined : explainOwner(context, service, ip, request.sharingKey);
+  return problem === undefined ? allocateLease(context, service, pool, request) : { problem };
+}
+
 /** The address of the Service's lease in this pool, or why there is none yet. */
 export function allocateLease(
   context: PlanContext,
@@ -111,7 +148,8 @@ export function allocateLease(
 ): AllocationResult {
   const { allocations } = context;
   const mac = macOfService(context, pool, service.meta) ?? "";
-  const need = { mac, pool: pool.name };
+  const requested = request.ips.get(4);
+  const need = { mac, pool: pool.name, address: requested && formatIp(requested) };
   const { vip } = listLeases(allocations).get(mac) ?? {};
   const isOwn = vip?.services.some(({ uid }) => uid === service.meta.uid) === true;
   const problem = isOwn ? undefined : leaseRuleProblem(context, service, pool);
@@ -124,6 +162,15 @@ export function allocateLease(
     return { problem: { reason: "SharingConflict", message } };
   }
   const ip = boundAddress(allocations, mac);
+  if (ip !== undefined && requested !== undefined && !sameIp(ip, requested)) {
+    const { sharingKey } = request;
+    const hint =
+      sharingKey === ""
+        ? ""
+        : `. Services with sharing key "${sharingKey}" have one lease, so their requests must agree`;
+    const message = `The DHCP server leased ${formatIp(ip)} to ${formatLeaseMac(mac)}, not the requested ${need.address}. Reserve ${need.address} for that MAC on the server, or change the request${hint}`;
+    return { need, problem: { reason: "LeaseRefused", message } };
+  }
   const reason = ip && declineReason(allocations, need, ip);
   if (ip !== undefined && reason !== undefined) {
     const message = `The DHCP server leased ${formatIp(ip)} to ${formatLeaseMac(mac)}, but ${explainDecline(allocations, mac, reason)}`;

@@ -22,7 +22,7 @@ import {
   isDeleting,
   satisfiesRequest,
 } from "./current-address.ts";
-import { allocateLease, chooseDhcpPool, findOwnDhcpPool } from "./dhcp-lease.ts";
+import { allocateLease, allocateRequestedLease, chooseDhcpPool, findOwnDhcpPool } from "./dhcp-lease.ts";
 import { findPreviousAddress } from "./previous-address.ts";
 import { explainNoChoice, explainRequestedIp, type Problem } from "./problems.ts";
 import { chooseFreeAddresses, findRequestedBySharer } from "./requested.ts";
@@ -111,7 +111,8 @@ function allocate(
     decided: uncountedAllocations(context, service, [...kept, ...result]),
   });
   for (const [family, ip] of request.ips) {
-    if (families.includes(family)) result.set(family, allocateRequested(currentContext(), service, ip, request));
+    if (families.includes(family))
+      result.set(family, allocateRequested(currentContext(), service, ip, request, current.get(family)));
   }
   const ownDhcpPool = families.includes(4) && !result.has(4) && findOwnDhcpPool(context, current.get(4), request);
   if (ownDhcpPool) result.set(4, allocateLease(currentContext(), service, ownDhcpPool, request));
@@ -168,7 +169,13 @@ function uncountedAllocations(
 }
 
 /** Allocates a specific address, which must be free or used by Services that this one can share it with. */
-function allocateRequested(context: PlanContext, service: Service, ip: Ip, request: AddressRequest): AllocationResult {
+function allocateRequested(
+  context: PlanContext,
+  service: Service,
+  ip: Ip,
+  request: AddressRequest,
+  current: CurrentAddress | undefined,
+): AllocationResult {
   const { pools, sharingKey } = request;
   const owner = ownerOf(context.allocations, ip);
   if (owner.type === "vip" && owner.vip.services.length > 0 && !isDeleting(owner.vip)) {
@@ -178,7 +185,8 @@ function allocateRequested(context: PlanContext, service: Service, ip: Ip, reque
     if (shares && poolRefusal(context, service, vip, pools, true) === undefined) return { type: "join", ip, vip };
   }
   const previous = owner.type === "vip" ? findPreviousAddress(context, service, ip.family, request) : undefined;
-  if (previous !== undefined) return previous;
+  const found = previous ?? allocateRequestedLease(context, service, ip, request, current);
+  if (found !== undefined) return found;
   const problem = explainRequestedIp(context, service, ip, pools, sharingKey);
   const pool = poolOf(context.allocations.allocator, ip);
   if (problem !== undefined) return { problem };

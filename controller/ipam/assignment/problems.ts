@@ -108,7 +108,7 @@ export function explainRequestedIp(
   return explainOwner(context, service, ip, sharingKey) ?? explainRules(context, service, ip, pool);
 }
 
-function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey: string): Problem | undefined {
+export function explainOwner(context: PlanContext, service: Service, ip: Ip, sharingKey: string): Problem | undefined {
   const owner = ownerOf(context.allocations, ip);
   switch (owner.type) {
     case "nobody":
@@ -175,7 +175,7 @@ function explainRules(context: PlanContext, service: Service, ip: Ip, pool: Acti
   return explainRulesOrQuota(context, service, ip.family, pool);
 }
 
-function reservedProblem(ip: Ip, description: string, isNodeAddress = false): Problem {
+export function reservedProblem(ip: Ip, description: string, isNodeAddress = false): Problem {
   const message = `${formatIp(ip)} is ${description} and cannot be assigned to a Service. Request a different address${isNodeAddress ? NODE_PORT_HINT : ""}`;
   return { reason: "AddressReserved", message };
 }
@@ -319,7 +319,7 @@ function explainNotInAnyPool(
   }
   const dhcpPool = context.allocations.allocator.dhcpPools.find(({ name }) => requestedPools?.includes(name) ?? true);
   if (ip.family === 4 && dhcpPool !== undefined)
-    return `${formatIp(ip)} is not in any IPPool, and IPPool "${dhcpPool.name}" cannot request an address from its DHCP server. Remove the request and reserve the address on the server, or add it to a pool without spec.dhcp`;
+    return `${formatIp(ip)} is not in any IPPool. Add it to one, or request it from the DHCP server with the annotation ${annotationName(service, POOL_ANNOTATIONS)}: ${dhcpPool.name}`;
   const dynamicPool = context.allocations.allocator.pools.find(
     ({ dynamic }) => (withCurrentPrefix(dynamic, ip)?.value ?? ip.value) !== ip.value,
   );

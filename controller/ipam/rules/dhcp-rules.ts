@@ -103,7 +103,8 @@ export function declineReason(allocations: Allocations, { mac, pool }: LeaseNeed
   return describeUnavailable(allocations, pool, ip);
 }
 
-function describeUnavailable(allocations: Allocations, poolName: string, ip: Ip): string | undefined {
+/** Why no Service may lease the address in this pool. The text completes the sentence "ADDRESS is …". */
+export function describeUnavailable(allocations: Allocations, poolName: string, ip: Ip): string | undefined {
   const { allocator, dhcp } = allocations;
   if (!checkUsable(ip).ok) return "not a usable unicast address";
   const reserved = dhcp.reserved.find((address) => address.isGuess !== true && sameIp(address.ip, ip));

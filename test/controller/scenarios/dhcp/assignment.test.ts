@@ -274,12 +274,11 @@ describe("sharing and names", () => {
 });
 
 describe("requests", () => {
-  test("an IPv4 address cannot be requested, unless the Service has it", async () => {
+  test("a Service can request the address that it has", async () => {
     const cluster = await leasedCluster();
     cluster.annotate("web", { "berth.dev/ips": "10.0.0.100" });
-    await cluster.add({ next: annotated("ips", "10.0.0.50"), thief: annotated("ips", "10.0.0.100") });
+    await cluster.add({ thief: annotated("ips", "10.0.0.100") });
     expect(cluster.serviceCondition("web")).toMatch(/^Assigned/);
-    expect(cluster.serviceCondition("next")).toMatch(/^AddressNotInPool: .* reserve the address on the server/);
     expect([cluster.addresses("thief"), cluster.hostnames()]).toEqual([[], ["web-default"]]);
   });
 

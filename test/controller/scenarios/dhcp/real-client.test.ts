@@ -127,3 +127,18 @@ longTest("a reinstallation regains the address from a server that has lost its l
   expect([cluster.addresses("web"), [...cluster.leases.values()]]).toEqual([[FIRST], [FIRST]]);
   expect(cluster.vipCondition(FIRST, "Leased")).toMatch(/^True Bound/);
 });
+
+longTest("a requested address is assigned if the server grants it, or within a minute of a reservation", async () => {
+  const cluster = new WiredCluster();
+  cluster.grantable.add("10.0.0.150");
+  cluster.dhcpPool();
+  cluster.service("granted", { loadBalancerIP: "10.0.0.150" });
+  cluster.service("web", { loadBalancerIP: RESERVED });
+  await cluster.run(20);
+  expect(cluster.vipTable()).toEqual(["10.0.0.150 of lan: default/granted"]);
+  const [mac = ""] = [...cluster.leases].find(([, address]) => address === FIRST) ?? [];
+  expect(cluster.serviceCondition("web")).toContain(`leased ${FIRST} to MAC ${mac}, not the requested ${RESERVED}`);
+  cluster.leases.set(mac, RESERVED);
+  await cluster.run(60);
+  expect([cluster.addresses("web"), cluster.declined, cluster.released]).toEqual([[RESERVED], [], []]);
+});
