@@ -3,9 +3,7 @@ import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { formatIp, type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { defaultRouteInterfaces } from "../../host/gateways.ts";
-import { findOnLinkLength } from "../../host/on-link-prefixes.ts";
 import { readRouteTable } from "../../host/proc-files.ts";
-import type { RouteTable } from "../../host/route-table.ts";
 import { kernelSourceAddress } from "../../sockets/udp.ts";
 import type { SessionConfig } from "../engine.ts";
 import {
@@ -46,8 +44,6 @@ export class SessionAddresses {
   readonly #options: SessionAddressOptions;
   readonly #onReadError: (error: unknown) => void;
   #addresses: readonly InterfaceAddress[] = [];
-  /** Read only for a new connection, so that an established session polls no routes. */
-  #routes: RouteTable = { ipv4: [], ipv6: [] };
   #selected: readonly Ip[] = [];
   #inUse: readonly Ip[] = [];
   /** The connections that have opened since the session was last established. */
@@ -61,7 +57,6 @@ export class SessionAddresses {
 
   /** For a new connection. Undefined if the source interface has no suitable address. */
   selectSource(config: SessionConfig): SourceAddress | undefined {
-    this.#routes = readRouteTable();
     const hasInterface = config.sourceInterface !== undefined;
     const kernelSource = hasInterface ? "" : (kernelSourceAddress(config.address, config.port) ?? "");
     const [best, alternative] = selectSources(config, kernelSource, this.#read(config)).map(formatIp);
@@ -92,7 +87,7 @@ export class SessionAddresses {
 
   #read({ address }: SessionConfig): NodeAddresses {
     try {
-      this.#addresses = readInterfaceAddresses(this.#routes);
+      this.#addresses = readInterfaceAddresses();
     } catch (error) {
       this.#onReadError(error);
     }
@@ -107,15 +102,13 @@ export class SessionAddresses {
 }
 
 /** In the kernel's order, which puts an interface's primary IPv4 address first. Throws if a system call fails. */
-function readInterfaceAddresses(routes: RouteTable): readonly InterfaceAddress[] {
+function readInterfaceAddresses(): readonly InterfaceAddress[] {
   const addresses = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
     // An IPv4 address can have a label such as "lo:1".
     const [interfaceName = ""] = label.split(":");
     return entries.flatMap(({ address, cidr }) => {
       const ip = parseIp(address);
-      const prefixLength = Number(cidr?.split("/")[1] ?? 0);
-      const onLinkLength = findOnLinkLength(routes, interfaceName, address, prefixLength);
-      return ip.ok ? [{ interfaceName, ip: ip.value, prefixLength, onLinkLength }] : [];
+      return ip.ok ? [{ interfaceName, ip: ip.value, prefixLength: Number(cidr?.split("/")[1] ?? 0) }] : [];
     });
   });
   // The file does not exist on a node without IPv6.

@@ -13,8 +13,6 @@ export interface InterfaceAddress {
   /** False for a temporary, deprecated or tentative IPv6 address. */
   readonly isStable: boolean;
   readonly prefixLength: number;
-  /** For a /128, the length of the on-link prefix that contains it. */
-  readonly onLinkLength?: number | undefined;
   /** True for an IPv6 address with a limited lifetime, as DHCPv6 and SLAAC assign them. */
   readonly isLeased: boolean;
 }
@@ -66,7 +64,7 @@ function avoidFloating(
 }
 
 function inSubnetWith({ ip }: InterfaceAddress, all: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
-  return all.filter((other) => subnetContains(other.ip, other.onLinkLength ?? other.prefixLength, ip));
+  return all.filter((other) => subnetContains(other.ip, other.prefixLength, ip));
 }
 
 /**

@@ -135,22 +135,6 @@ describe.each(["frr", "bird"] as const)("%s", (kind) => {
   });
 });
 
-test.concurrent.each(["before", "after"])(
-  "a node with a /128 gets single-hop BFD if its on-link route appears %s the session is configured",
-  async (when) => {
-    const { network, engine } = await setUp("bird", { neighbour: "2001:db8::1" });
-    const addRoute = () => run(`ip -n ${network.node} route add 2001:db8::/64 dev eth0`);
-    run(`ip -n ${network.node} addr del 2001:db8::1/64 dev eth0`);
-    run(`ip -n ${network.node} addr add 2001:db8::1/128 dev eth0 nodad noprefixroute`);
-    if (when === "before") addRoute();
-    await engine.command({
-      configure: [{ config: { ...configOf("2001:db8::9"), sourceInterface: "eth0" }, bfd: BFD }],
-    });
-    if (when === "after") addRoute();
-    await engine.until(UP);
-  },
-);
-
 test.concurrent("a link-local session comes up again after its interface was recreated", async () => {
   const { network, engine } = await setUp("bird", { neighbour: "fe80::1%eth0" });
   await engine.command({ configure: [{ config: configOf("fe80::9%eth0"), bfd: BFD }] });

@@ -8,8 +8,6 @@ import { isDeepStrictEqual } from "node:util";
 import { Worker } from "node:worker_threads";
 import type { BfdTimers } from "../../../../lib/model/bgp/peer.ts";
 import { BerthError } from "../../../../lib/runtime/errors.ts";
-import { findOnLinkLength } from "../../../host/on-link-prefixes.ts";
-import { readRouteTable } from "../../../host/proc-files.ts";
 import { type BfdReport, type BfdRequest, type BfdTarget, MULTIHOP_PORT, SINGLE_HOP_PORT } from "../../bfd/messages.ts";
 import type { SessionStatus } from "../../engine.ts";
 import { bfdPackets, bfdSessionDowns, bfdSessionUp } from "../metrics.ts";
@@ -108,9 +106,7 @@ export class BfdMonitor {
 
   #targetOf(watch: Watch): BfdTarget | undefined {
     const { bfdSource: localAddress, config } = watch.user.runner;
-    // The on-link route of a /128 can appear later than the address.
-    const mayBeOnLink = localAddress.includes(":") && watch.path?.port === MULTIHOP_PORT && !watch.isUp;
-    if (localAddress !== "" && (localAddress !== watch.path?.localAddress || mayBeOnLink)) {
+    if (localAddress !== "" && localAddress !== watch.path?.localAddress) {
       try {
         const port = isOnLink(config.address, localAddress) ? SINGLE_HOP_PORT : MULTIHOP_PORT;
         watch.path = { localAddress, port };
@@ -206,18 +202,10 @@ function describeProblem({ path, error }: Watch): string {
 function isOnLink(router: string, localAddress: string): boolean {
   if (router.includes("%")) return true;
   const subnets = new BlockList();
-  const [name = "", own = []] =
-    Object.entries(networkInterfaces()).find(([, entries]) => entries?.some((one) => one.address === localAddress)) ??
-    [];
-  const routes = readRouteTable();
-  for (const { address, cidr, family } of own) {
-    if (cidr === null) continue;
-    const length = Number(cidr.split("/")[1]);
-    subnets.addSubnet(
-      address,
-      findOnLinkLength(routes, name, address, length) ?? length,
-      family === "IPv4" ? "ipv4" : "ipv6",
-    );
-  }
+  const own = Object.values(networkInterfaces()).find((entries) =>
+    entries?.some((one) => one.address === localAddress),
+  );
+  for (const { address, cidr, family } of own ?? [])
+    if (cidr !== null) subnets.addSubnet(address, Number(cidr.split("/")[1]), family === "IPv4" ? "ipv4" : "ipv6");
   return subnets.check(router, router.includes(":") ? "ipv6" : "ipv4");
 }

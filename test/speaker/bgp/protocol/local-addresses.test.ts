@@ -55,18 +55,14 @@ test("a router on the node itself sees the node's address as the router ID, exce
   expect(select("127.0.0.1", { address: "127.0.0.1", asn: 64_512 }).routerId).not.toBe(0xc633_6401);
 });
 
-/** eth0's addresses in the kernel's order, each as a CIDR followed by any of "internal", "in-use", "leased" and "on-link". */
+/** eth0's addresses in the kernel's order, each as a CIDR followed by any of "internal", "in-use" and "leased". */
 function nodeWith(entries: readonly string[]) {
   const all = entries.map((entry) => {
     const [text = "", length, ...marks] = entry.split(/[/ ]/);
     return { interfaceName: "eth0", ip: ip(text), prefixLength: Number(length), isStable: true, marks };
   });
   const marked = (mark: string) => all.filter(({ marks }) => marks.includes(mark)).map((address) => address.ip);
-  const addresses = all.map((address) => ({
-    ...address,
-    isLeased: address.marks.includes("leased"),
-    onLinkLength: address.marks.includes("on-link") ? 64 : undefined,
-  }));
+  const addresses = all.map((address) => ({ ...address, isLeased: address.marks.includes("leased") }));
   return { node: "n1", addresses, internalIps: marked("internal"), inUse: marked("in-use"), defaultInterfaces: [] };
 }
 
@@ -100,11 +96,6 @@ test.each([
   ["a newer address than that in use", ["fd00::f/64", "fd00::1/64 in-use"], ["fd00::1", "fd00::f"]],
   ["the only address that the router accepted", ["fd00::f/128 in-use", "fd00::1/64 internal"], ["fd00::f", "fd00::1"]],
   ["a /128 of another subnet", ["fd01::1/128", "fd00::1/64"], ["fd01::1"]],
-  [
-    "a floating /128 in the InternalIP's on-link prefix",
-    ["fd00::f/128 on-link", "fd00::1/128 internal on-link"],
-    ["fd00::1", "fd00::f"],
-  ],
   ["a SLAAC address", ["fd00::2/64 leased", "fd00::1/64 internal"], ["fd00::2", "fd00::1"]],
   ["the InternalIP as a /128", ["fd00::1/128 internal", "fd00::2/64 leased"], ["fd00::1"]],
   ["the InternalIP as a /32", ["10.0.0.11/32 internal", "10.0.0.5/24", "192.168.50.5/24"], ["10.0.0.11"]],
