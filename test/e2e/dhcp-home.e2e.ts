@@ -24,12 +24,13 @@ test.each(["dnsmasq", "kea"] as const)("%s on another address extends the lease,
   const old = await network.addDhcpServer("kea", { leaseSeconds: 40 });
   await pool.create();
   const { address, mac } = await pool.serve(`moved-${kind}`);
-  await expectAddressesKept(async () => {
-    await old.stop();
-    const moved = await network.addDhcpServer(kind, { leaseSeconds: 40, reservations: { [mac]: address } });
-    await untilLeased(address, new RegExp(`^True Bound: .*${moved.address} extended .*${old.address} does not reply`));
-    await pool.lease(`moved-${kind}`, ({ server }) => server === moved.address);
-  });
+  const { uid } = (await berth.vip(address)).metadata;
+  await old.stop();
+  const moved = await network.addDhcpServer(kind, { leaseSeconds: 40, reservations: { [mac]: address } });
+  await untilLeased(address, new RegExp(`^True Bound: .*${moved.address} extended .*${old.address} does not reply`));
+  expect(await pool.lease(`moved-${kind}`, ({ server }) => server === moved.address)).toMatchObject({ address, mac });
+  expect((await berth.vip(address)).metadata.uid).toBe(uid);
+  await berth.expectReachable(address);
   expect(await berth.events(`moved-${kind}`, "NotLeased", ns)).toEqual([]);
 });
 
