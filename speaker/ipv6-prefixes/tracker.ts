@@ -10,6 +10,10 @@
  *
  * Advertisements with a router lifetime of 0 are ignored, because a router that shuts down may withdraw all its
  * prefixes in the last one. One router never affects another's prefixes, and a full table admits no new ones.
+ *
+ * These rules and the cap on long lifetimes depart from RFC 4861 section 6.3.4. Unlike in section 6.3.7, all three
+ * solicitations are sent without a random delay and even after a reply, because a router may spread its prefixes over
+ * several advertisements.
  */
 import { IPV6_PREFIXES_MAX, type ReportedPrefix, serializeIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";
 import {

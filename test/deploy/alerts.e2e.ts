@@ -15,7 +15,7 @@ import "../../speaker/bgp/io/metrics.ts";
 import "../../speaker/host/metrics.ts";
 import "../../speaker/layer2/io/metrics.ts";
 import "../../speaker/nftables/io/metrics.ts";
-import { readPage } from "../docs/tables.ts";
+import { listMetrics, type Metric } from "../../scripts/deploy/reference.ts";
 import { runOrThrow, waitFor } from "../lab/host/run.ts";
 import { Spawned } from "../lab/network/spawned.ts";
 import { type AlertCase, alertCases, healthy } from "./alert-cases.ts";
@@ -90,9 +90,8 @@ describe("the dashboard", () => {
   let prometheus: Prometheus;
 
   beforeAll(async () => {
-    const page = readPage("reference.md");
-    const [, both = "", controller = "", speaker = ""] = page.slice(page.indexOf("## Metrics")).split("\n### ");
-    const ownMetrics = { "/controller": metricsIn(both + controller), "/speaker": metricsIn(both + speaker) };
+    const metricsOf = (program: string) => [...listMetrics("lib"), ...listMetrics(program)];
+    const ownMetrics = { "/controller": metricsOf("controller"), "/speaker": metricsOf("speaker") };
     server = createServer(async ({ url = "" }, response) => {
       const own = ownMetrics[url as keyof typeof ownMetrics] ?? [];
       for (const metric of own) recordSample(metric);
@@ -126,18 +125,6 @@ describe("the dashboard", () => {
     await waitFor("data", found, { timeoutMs: 10_000 });
   });
 });
-
-interface Metric {
-  readonly name: string;
-  readonly labels: readonly string[];
-  readonly kind: string;
-}
-
-/** Reads the metrics from a section of docs/reference.md, which is generated from the code. */
-function metricsIn(section: string): readonly Metric[] {
-  const rows = section.matchAll(/^\| `(\w+)(?:\{([^}]+)\})?` \| (\w+) \|/gm);
-  return [...rows].map(([, name = "", labels, kind = ""]) => ({ name, kind, labels: labels?.split(", ") ?? [] }));
-}
 
 /** The label values that panels select. Other labels get an arbitrary value. */
 const queriedLabelValues: Readonly<Record<string, readonly string[]>> = {

@@ -7,10 +7,10 @@ import { renderMetrics } from "../../lib/runtime/metrics.ts";
 import { MOVE_REASONS } from "../../speaker/layer2/reasons.ts";
 import "../../speaker/host/metrics.ts";
 import "../../speaker/layer2/io/metrics.ts";
-import { readPage, rowsOf } from "../docs/tables.ts";
+import { isDeadLink, readPage } from "../docs/pages.ts";
 import { alerts, queries } from "./monitoring.ts";
 
-const reference = new Set([...readPage("reference.md").matchAll(/^\| `(berth_\w+)/gm)].map(([, name = ""]) => name));
+const reference = new Set([...readPage("reference.md").matchAll(/`(berth_\w+)/g)].map(([, name = ""]) => name));
 const expressions = [
   ...alerts.map(({ alert, expr }) => [alert, expr] as const),
   ...queries.map(({ title, expr }) => [title, expr] as const),
@@ -22,15 +22,12 @@ test.each(expressions)("%s uses only metrics listed in docs/reference.md", (_nam
   expect(names.filter((name) => !reference.has(name))).toEqual([]);
 });
 
-test("every alert has a description and a link to documentation that lists it", () => {
+test("every alert has a description and a link to the manual", () => {
   for (const { alert, labels, annotations } of alerts) {
     expect([alert, Object.keys(annotations).sort()]).toEqual([alert, ["description", "runbook", "summary"]]);
-    expect(annotations["runbook"]).toBe("docs/operations.md#alerts");
+    expect([alert, isDeadLink("README.md", annotations["runbook"] ?? "")]).toEqual([alert, false]);
     expect(["critical", "warning"]).toContain(labels["severity"]);
   }
-  const rows = rowsOf(readPage("operations.md"), 2).filter(({ section }) => section === "Alerts");
-  const listed = rows.flatMap(({ cells: [names = ""] }) => names.split(", "));
-  expect(listed.sort()).toEqual(alerts.map(({ alert }) => `\`${alert}\``).sort());
 });
 
 test("the alert about moves uses only existing reasons", () => {

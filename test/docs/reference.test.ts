@@ -20,7 +20,7 @@ test.each([
 ])("no %s is missing", (_kind, pattern) => {
   const names = [...new Set([...code.matchAll(pattern)].map(([, name = ""]) => name))];
   expect(names.length).toBeGreaterThan(10);
-  expect(names.filter((name) => !new RegExp(`\`${name}[\`{]`).test(page))).toEqual([]);
+  expect(names.filter((name) => !new RegExp(`\`${name}[\`{=]`).test(page))).toEqual([]);
 });
 
 test("every annotation that it lists exists", () => {

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "@jest/globals";
 import { MOVE_REASONS } from "../../speaker/layer2/reasons.ts";
-import { readPage } from "./tables.ts";
+import { readPage } from "./pages.ts";
 
 const COMMENT_LINES = /^ *(\/\/|\/?\*).*$/gm;
 const root = fileURLToPath(new URL("../../", import.meta.url));

@@ -4,7 +4,7 @@
  */
 import { beforeAll, expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
-import { readPage } from "../docs/tables.ts";
+import { readPage } from "../docs/pages.ts";
 import { type ForwardingRouterKind, Router } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../lab/network/remote-segment.ts";

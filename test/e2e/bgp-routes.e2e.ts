@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from "@jest/globals";
 import { load } from "js-yaml";
 import { DRAINED_ANNOTATION } from "../../lib/model/node.ts";
-import { readPage } from "../docs/tables.ts";
+import { readPage } from "../docs/pages.ts";
 import { failuresOf } from "../lab/network/spawned.ts";
 import { target } from "./berth.ts";
 import { ALL_NODES, useBgpNetwork } from "./bgp-network.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { root } from "../../scripts/image/names.ts";
-import { readPage } from "../docs/tables.ts";
+import { readPage } from "../docs/pages.ts";
 import { runOrThrow, shellQuote, writeScript } from "../lab/host/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { helmProgram, progressLogger } from "../lab/toolchain/toolchain.ts";

@@ -4,6 +4,9 @@
  *
  * If a node takes over during an API outage and then fails too, only the peers that saw its announcement detect that
  * second failure.
+ *
+ * After this node starts or reconnects, a NotReady holder that replies gets a minute to renew its Lease. A holder that
+ * is no candidate for another reason, such as having no ready pod under externalTrafficPolicy Local, does not.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";

@@ -1,6 +1,10 @@
 /**
  * Probes an address before taking it, in case another host still announces it, and acts on the replies. A reply can
  * come from the holder, from another peer, or from a foreign host.
+ *
+ * Departures from RFC 5227 section 2.1 and RFC 4862 section 5.4: there is no probe at a failover, because failure
+ * detection has already probed the address. When a link comes back up, the speaker rereads the record instead, which
+ * shows whether the address moved. Conflicts are still detected while announcing.
  */
 import { rankOf } from "../candidates/order.ts";
 import { cutOffFromMs, isKubeletRenewing, mayBeReconnecting } from "../peers/cut-off.ts";

@@ -9,6 +9,13 @@
  *     link change  → all groups again, if the link came up, changed its address or moved to another switch port
  *
  * Changes are sent before query responses, at no more than FRAMES_PER_SECOND in total.
+ *
+ * Departures from RFC 3810 and RFC 2710:
+ * - A source-specific query gets a report for the whole group (section 6.3), because there are no source filters.
+ * - Unsent reports are kept when the querier changes its version (section 8.2.1), and are sent in the new one.
+ * - MLDv1 reports are never suppressed, and all groups share one delay (RFC 2710 section 4), because a snooping switch
+ *   must learn every port.
+ * - Queries with a hop-by-hop header over eight bytes are dropped (section 5.1.14), since queriers use exactly eight.
  */
 
 import {

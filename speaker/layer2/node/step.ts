@@ -6,6 +6,16 @@
  * 4. sends the worker the table of addresses to reply for (table.ts), and the hosts to probe (probe-plan.ts).
  *
  * io/runner.ts supplies the inputs and executes the effects. worker/messages.ts describes the worker's side.
+ *
+ * This is the main loop of every speaker, even one that only uses BGP. Besides the elections, it builds the node's
+ * Lease contents, drives the shutdown and chooses the DHCP client. The nftables, IPv6 prefix and DHCP code read its
+ * state.
+ *
+ * When a holder dies, the worker's loop on another node (../worker/core.ts) runs ../detector/monitor.ts, which counts
+ * lost probes and posts a verdict to this loop. ../peers/verdicts.ts checks the witnesses, and
+ * ../election/holder-failure.ts decides when it is this node's turn. ../election/take-over.ts then starts announcing
+ * and writes the record. The worker gets a new table, and ../worker/sender.ts sends the announcements. With
+ * avoidDeadNodes, speaker/nftables/steering/ turns the same verdict into rules.
  */
 
 import { isWatchOutage } from "../../lease/peer-leases.ts";

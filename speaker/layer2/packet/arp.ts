@@ -1,3 +1,7 @@
+/**
+ * Encodes and decodes ARP. Unlike RFC 826, it drops hardware type 6 (IEEE 802), because the sockets receive only
+ * Ethernet framing.
+ */
 import { addressBytes, copyBytes, macBytes, read16, read32, write16 } from "../../sockets/bytes.ts";
 import {
   ETHER_TYPE_ARP,

@@ -3,6 +3,9 @@
  *
  * The reasons that start with `arp-`, `ip6-`, `nd-`, `mld-` or `ethernet-` mostly mean that a frame was malformed
  * (drops.ts has the list). Such frames are logged at most once a minute, with the last sender's MAC.
+ *
+ * `arp-reply` and `na-reply` count Berth's replies. `unknown-address`, `not-held-here`, `not-a-request` and
+ * `announcement` are normal traffic that needs none.
  */
 import type { MldDrop } from "../packet/mld.ts";
 import type { FrameOutcome } from "./responder.ts";

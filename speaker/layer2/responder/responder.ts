@@ -5,6 +5,9 @@
  *     request for a held address, on its interface  → reply
  *     anything else                                 → drop, with a reason
  *     another host claims an indexed address        → also reported by `detectClaim`
+ *
+ * It replies at once and always sets the Override flag, unlike RFC 4861 sections 7.2.7 and 7.2.8 and RFC 9131 section
+ * 6.1.2, because clients would otherwise keep a dead node's MAC.
  */
 
 import { isZero, macText, read16, sameBytes } from "../../sockets/bytes.ts";

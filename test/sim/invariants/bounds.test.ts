@@ -3,7 +3,7 @@
  * run which exceeds a bound is reported.
  */
 import { describe, expect, test } from "@jest/globals";
-import { readPage } from "../../docs/tables.ts";
+import { readPage } from "../../docs/pages.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, FOR_LONG_MS, type Scenario, settledCluster, vipOf } from "../fixtures.ts";
 import type { Cluster } from "../world/cluster.ts";
