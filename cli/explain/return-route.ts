@@ -89,7 +89,7 @@ function onLinkRemedy({ ip, announcing }: ReturnPath): string {
 
 function routerRemedy({ ip, announcing }: ReturnPath): string {
   return (
-    `If clients behind a router time out on ${formatIp(ip)}, use policy routing (see "Return routes" in docs/announcing.md), ` +
+    `If clients behind a router time out on ${formatIp(ip)}, use policy routing (see "Return routes" in docs/networks.md), ` +
     `or run on every node, and persist: ip route add CLIENT_SUBNET via ROUTER dev ${shellQuote(announcing.name)}`
   );
 }

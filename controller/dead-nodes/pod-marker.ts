@@ -2,6 +2,10 @@
  * Marks the pods of dead nodes not ready, and undoes the marks when a node renews a Lease and is Ready. It runs on
  * every replica, because the active controller may have died with the node, and electing another takes 15 s. The writes
  * are idempotent. The work queue's keys are node names, and SCAN_KEY.
+ *
+ * Limits:
+ * - A node that is cut off on one network but still reaches the API server has its pods marked for only about 3 s.
+ * - Services with `publishNotReadyAddresses` ignore readiness.
  */
 
 import { ignoreNotFound } from "../../lib/kube/errors.ts";

@@ -2,6 +2,12 @@
  * Chooses the prefix of a pool with `spec.dynamicIPv6` from what the selected nodes report. A wrong change is an outage,
  * so one node is enough to keep a prefix, but a new one needs more than half of them. A single node's report therefore
  * cannot decide, and neither can a minority on another network while the router is down.
+ *
+ * Limits:
+ * - A standby controller watches the speakers only with `markPodsNotReady` or the web UI. Otherwise, after a change of
+ *   leader, a dead node counts as running for up to 10 s, which delays calling in a witness or changing an IPv6 prefix.
+ * - A change waits up to 70 s for a stopped speaker, and for a DHCPv6 renewal.
+ * - A new leader forgets when the prefix last changed.
  */
 import { parseIp } from "../../lib/address/ip.ts";
 import { formatIpv6Prefix, parseIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";

@@ -1,4 +1,5 @@
-# Installs Berth with Flux. This has not been run with Flux. Point a GitRepository named berth at your copy of this
+# Installs Berth with Flux. This has run with helm-controller 1.7.3, but not with a real source-controller.
+# Point a GitRepository named berth at your copy of this
 # repository. Without targetNamespace, the chart creates berth-system with its Pod Security label.
 # The image must be on the nodes. Otherwise set the values image.repository and image.tag.
 #

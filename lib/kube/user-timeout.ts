@@ -4,6 +4,8 @@
  * kernel still acknowledges them.
  *
  * Node.js cannot set this option. Only the controller and the speaker import this file, so the plugin needs no addon.
+ *
+ * A connection ends after 3 s without an acknowledgement. For that, each idle one sends a keepalive probe every second.
  */
 import type { Socket } from "node:net";
 import koffi from "koffi";

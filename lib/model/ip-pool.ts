@@ -1,4 +1,9 @@
-/** The IPPool custom resource. */
+/**
+ * The IPPool custom resource.
+ *
+ * To add a pool field, add it to crds/ippool.yaml and to SETTINGS_FIELDS. If speakers need it, use INHERITED_FIELDS
+ * instead, and add it to crds/virtualip.yaml too. A test fails if these disagree.
+ */
 import { BGP_FIELDS, NO_LAYER2, usesLayer2 } from "./bgp/rules.ts";
 import { parseConditions } from "./conditions.ts";
 import {

@@ -4,6 +4,8 @@
  * - `lan/dhcp/leases`: 16 Services run through five two-minute leases of dnsmasq. In each, a node's cable is pulled for
  *   long enough that a renewal falls due. The samples are the longest outages that a client saw. `renumbered` counts
  *   the Services whose VirtualIP was replaced, and `lapsed` those whose lease the server ever lacked. Both must be 0.
+ *
+ * Before they offer an address, dnsmasq checks it for 3 s and udhcpd for 2 s, which is not included.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, target } from "../e2e/berth.ts";

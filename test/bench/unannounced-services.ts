@@ -1,4 +1,8 @@
-/** Hundreds of Services that no node announces, so that they load the controller but not the speakers. */
+/**
+ * Hundreds of Services that no node announces, so that they load the controller but not the speakers.
+ *
+ * Deleting 500 takes 16 s, against 12 s for Kubernetes alone (one run).
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Berth } from "../e2e/berth.ts";
 import { namespace, pool } from "../e2e/manifests.ts";

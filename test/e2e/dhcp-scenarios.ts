@@ -1,6 +1,9 @@
 /**
  * The scenarios that run against each DHCP server. The time limits are generous; `make bench ONLY=lan/dhcp/` has the
  * timings. Each test's Services have their own names, so that earlier events are not counted.
+ *
+ * The servers are Debian's dnsmasq, Kea and BusyBox udhcpd, which run only in the lab's namespaces. `make demo
+ * MODE=dhcp` leaves dnsmasq running, so run `make lab-down` first.
  */
 import { expect, test } from "@jest/globals";
 import type { DhcpServerKind, DhcpSettings } from "../lab/addons/dhcp-server.ts";

@@ -1,5 +1,5 @@
 /**
- * Converts a pool with dhcp and one with dynamicIPv6 to static ones as the manual says, and rolls back to a release
+ * Converts a pool with dhcp and one with dynamicIPv6 to static ones as the changelog says, and rolls back to a release
  * that has neither field.
  */
 import { beforeAll, expect, test } from "@jest/globals";

@@ -1,6 +1,8 @@
 /**
  * Debian's User Mode Linux: a kernel with VLANs, bonds and IPVS that runs as an ordinary process. The guest mounts the
  * host's root directory read-only, so every program has the same path on both sides.
+ *
+ * The tests need amd64, root and `make image`, and log to build/test/guest-logs.
  */
 import { globSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

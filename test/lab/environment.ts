@@ -1,4 +1,20 @@
-/** Starts the lab that the variables BERTH_LAB_… describe, so that the same tests and benchmarks run in different labs. */
+/**
+ * Starts the lab that the variables BERTH_LAB_… describe, so that the same tests and benchmarks run in different labs.
+ *
+ * The variables:
+ * - BERTH_LAB=keep uses the lab from `make lab-up`. Run jest with a --testMatch for the e2e files.
+ * - BERTH_LAB_ROWS=cable,split selects rows of the fault matrix.
+ * - BERTH_LAB_NETWORK is flannel, or cilium, which first compiles for 20 minutes.
+ * - BERTH_LAB_PROXY=iptables changes kube-proxy's mode. The `dead-node/` benchmarks, except `500-services`, follow this
+ *   and the previous variable too.
+ * - BERTH_LAB_SERVERS, 1 or 3, runs the control plane on that many nodes. `only-server` and some rows of the fault
+ *   matrix need it, and most other tests need the default.
+ * - BERTH_LAB_DATASTORE=kine uses kine on SQLite, as k3s does, also for `make lab-up`. It first compiles for three
+ *   minutes, and does not work with three servers. `compaction` needs it, and the row `etcd-full` needs etcd.
+ * - BERTH_LAB_KUBERNETES is 1.31, 1.36 or 1.37.
+ * - BERTH_LAB_NFTABLES=true turns on keepConnections and answerPing, and BERTH_LAB_MARK_PODS=true markPodsNotReady.
+ * - BERTH_BENCH_RUNS sets how often a benchmark runs.
+ */
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { prepareCilium, startCilium } from "./addons/cilium.ts";
 import { flannelProgram, startFlannel } from "./addons/flannel.ts";

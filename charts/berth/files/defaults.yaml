@@ -31,11 +31,13 @@ image:
 imagePullSecrets: []
 
 # Set to berth.dev/l2 to handle only Services of that class. If "", Services without a class are also handled.
+# Unlike MetalLB's chart, this one accepts no other name.
 loadBalancerClass: ""
 
 # The duration of Berth's Leases, from 10 to 60. Set 40 if the cluster's datastore is on an SD card or eMMC: Berth then
-# writes a quarter as often, but some failures take four times as long to detect. Older releases assume 10, so upgrade
-# before you raise it, and return to 10 before a rollback.
+# writes a quarter as often, but some failures take four times as long to detect. That also delays a dead node's
+# DHCP and BGP status, the undoing of markPodsNotReady's marks, and the plugin's wait for an overdue Lease. Older releases
+# assume 10, so upgrade before you raise it, and return to 10 before a rollback.
 leaseSeconds: 10
 
 controller:

@@ -4,6 +4,12 @@
  *
  * If the server leases another address to the same MAC, all Services on the old one move together, as they do after a
  * change of IPv6 prefix. If a Service's MAC changes, it keeps the old lease until the new one is bound.
+ *
+ * Limits:
+ * - After a change of MAC, a Service moves only if its pool is below `maxLeases`. Two Services cannot swap reservations
+ *   in one step.
+ * - If the server moves a lease to an address that another host uses, the Service is unreachable until the server
+ *   leases a free one.
  */
 import { formatIp, type Ip, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { formatLeaseMac, formatLeaseWait, formatNoOffer } from "../../../lib/model/messages.ts";

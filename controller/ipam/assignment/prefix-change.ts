@@ -5,6 +5,13 @@
  *
  * If the successor is unavailable, the Service gets another address, because the old one no longer works. A Service
  * that requests the suffix waits instead.
+ *
+ * Limits:
+ * - A Service whose suffix you remove from `suffixes` stays in the old prefix. So does one that requests its full
+ *   address, even if it shared that with others.
+ * - If you remove or exclude a static address whose suffix is in the same pool's `suffixes`, its Service moves into the
+ *   router's prefix.
+ * - Events are rate limited, so beyond 50 Services in a namespace, or 100 in all, some get no `PrefixChanged` event.
  */
 import { formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";
 import { formatIpv6Prefix } from "../../../lib/model/ipv6-prefixes.ts";

@@ -3,6 +3,9 @@
  * yet, no client can depend on it. The Service then gets another address, and this one is quarantined: its VirtualIP
  * stays until a set time, without Services, so that it is not allocated again. Once an address has been announced,
  * Berth only reports the conflict.
+ *
+ * Limits:
+ * - A pool quarantines at most 5% of its addresses (4 to 1,000). Further Services keep their conflicting addresses.
  */
 
 import type { Family, Ip } from "../../../lib/address/ip.ts";

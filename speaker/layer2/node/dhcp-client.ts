@@ -1,6 +1,9 @@
 /**
  * Decides whether this node runs a pool's DHCP client (speaker/dhcp/). It uses the ranking of the election, but does not
  * affect it. Two clients for a moment are harmless, because they use the same MACs.
+ *
+ * Once no selected node is in the leases' subnet, as after a change of router, the client runs on the default route's
+ * network, unless `l2.interfaces` restricts that.
  */
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { DHCP_REPORTS_ANNOTATION, type DhcpPoolRequest } from "../../../lib/model/dhcp.ts";

@@ -10,6 +10,8 @@
  * grows with the square of the number of nodes.
  *
  * Deleted rules are therefore noticed only in layer 2, and only if the speaker loses the API server with them.
+ *
+ * Without the permission to read kubelets' Leases, such a node keeps its addresses.
  */
 import { type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import type { Peers } from "./peers.ts";

@@ -3,6 +3,12 @@
  * end it: a verdict lapses when the node is no longer probed, and a rebooted node replies to ARP long before its pods
  * run. A node therefore stays dead until its speaker renews its Lease. If that is a new speaker, the node has probably
  * rebooted, and its old pods may still be listed as ready. Times are monotonic milliseconds.
+ *
+ * Limits:
+ * - A node that was away for more than 3 s is avoided until its speaker renews its Lease, which needs the API server.
+ *   If kube-proxy then lags for more than a minute after a reboot, requests go to the node's old pods.
+ * - A node that loses both the announcing network and the API server counts as dead, even if its pods use another
+ *   network. Their connections are reset.
  */
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
 

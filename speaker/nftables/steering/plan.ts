@@ -1,6 +1,13 @@
 /**
  * Decides which ports of this node's addresses are steered, and to which pods. A steered packet skips kube-proxy's NAT
  * rules, which in iptables mode also enforce the source ranges. In any doubt the port is therefore left to kube-proxy.
+ *
+ * Limits:
+ * - The rules can lag behind a change to a Service, including its source ranges: by a few seconds if a watch died with
+ *   the node, by 30 s if the speaker stops, and for as long as the holder's speaker has lost the API server while its
+ *   kube-proxy has not.
+ * - Connections that `keepConnections` passes to a previous holder are not reset. With `nf_conntrack_tcp_loose=0`,
+ *   others may hang too. A UDP flow that starts while a firewall reload has deleted the rules stays with its pod.
  */
 import { type Family, formatIp, parseIp } from "../../../lib/address/ip.ts";
 import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";

@@ -8,6 +8,9 @@
  *
  * The goals are 250 ms for `endpoint`, 500 ms for `dead/bfd-100`, 1.2 s for `dead/bfd-300`, 10 s for `dead/hold`, 1 s
  * for `routes`, 3 MiB of extra memory for announcing them, and no lost connection or needless reset.
+ *
+ * Rarely, the router's rehashing makes a new connection fail with "no route to host": 4 in about 300,000 while nodes
+ * were drained constantly. `drain` needs zebra's --v6-rr-semantics.
  */
 import { ApiClient } from "../api-client.ts";
 import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";

@@ -1,4 +1,10 @@
-/** `connections/…`: what happens to open connections with keepConnections off and on, and what the rules cost. */
+/**
+ * `connections/…`: what happens to open connections with keepConnections off and on, and what the rules cost.
+ *
+ * With keepConnections, all 200 busy connections survive a move, two moves in a row, a drain, a move followed by an
+ * upgrade, and a rollout under Local. Without it, none does, and that rollout also lost 36 new connections (one run). A
+ * connection that never moved uploads at a median of 9.2 Gbit/s with and without Berth's table (30 runs).
+ */
 import { target } from "../../e2e/berth.ts";
 import { formatFigure, medianOf, runs, sum } from "../figures.ts";
 import { inNewLab } from "../fixture.ts";

@@ -6,6 +6,13 @@
  *
  * Some runs fail for a second longer although the pod is marked on time. The likely cause is kube-proxy, which updates its
  * rules at most once a second.
+ *
+ * There are two pods, or one on each node if the nodes are servers or there are six. kube-proxy is in nftables mode
+ * unless BERTH_LAB_PROXY is set. The manual's `steered/holder` is from iptables mode.
+ *
+ * With three nodes and avoidDeadNodes, the slowest request takes 1.1 s and UDP flows resume within 0.8 s. If the holder
+ * died, a busy connection is reset after 0.5 s. After 150 s, the returned node's pod serves again within 52 s, because
+ * the kubelet backs off for up to a minute. With 500 Services, the setting adds 1 to 3 MiB to an idle speaker.
  */
 import type { Berth } from "../../e2e/berth.ts";
 import { formatFigure, type Measurement, medianOf, runs } from "../figures.ts";

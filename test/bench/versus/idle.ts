@@ -9,6 +9,13 @@
  * - A poll limit of 110 ms cuts the worker's wake-ups from 31 to 20 a second, which saves under a millicore, but
  *   failover under stalls takes a third longer.
  * - Removing the main thread's five-second poll saves nothing measurable, so netlink events in its place cannot either.
+ *
+ * The figures cover 40 s, from a minute after the processes start. A speaker that has run for 15 minutes uses up to 4
+ * MiB more. It uses two to four times the CPU of MetalLB's, depending on the machine, and about half goes to the frame
+ * worker's probes.
+ *
+ * markPodsNotReady adds 1.4 millicores and 1 MiB to the controllers, and 0.3 millicores to a speaker (medians of three
+ * runs each; equal runs differed by up to 2.3 millicores).
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Spawned } from "../../lab/network/spawned.ts";

@@ -3,6 +3,8 @@
  *
  * They are created when a client has seen a gratuitous ARP for every address. They are deleted when the pool's status
  * counts no assigned address, and no node replies to an ARP request for any of them.
+ *
+ * Deleting 500 Services takes 29 s with Berth and 27 s with MetalLB (one run).
  */
 import { apiGet } from "../../lab/cluster/api-probe.ts";
 import { decodeFrame } from "../../lab/network/frames.ts";
