@@ -184,7 +184,8 @@ export class App {
   /**
    * The speakers' renewals are the only steady watch traffic, and a standby has no use for them. It lists the Leases
    * once to become ready, and watches them again when the leader misses a renewal or releases its Lease. Like a process
-   * that has just started, it then counts a dead speaker as live for one Lease expiry.
+   * that has just started, it then counts a dead speaker as live for one Lease expiry. That delays calling in a witness
+   * or changing an IPv6 prefix.
    */
   #startOrStopLeaseWatch(): void {
     const isUsed = !this.#hasSynced || this.#elected || this.#webUi !== undefined || this.#markPods.needsLeases;

@@ -3,9 +3,11 @@
  * every replica, because the active controller may have died with the node, and electing another takes 15 s. The writes
  * are idempotent. The work queue's keys are node names, and SCAN_KEY.
  *
- * Limits:
- * - A node that is cut off on one network but still reaches the API server has its pods marked for only about 3 s.
- * - Services with `publishNotReadyAddresses` ignore readiness.
+ * A node that is cut off on one network but still reaches the API server keeps renewing its Leases, so its pods stay
+ * marked for only about 3 s. A mark has no effect on a Service with `publishNotReadyAddresses`.
+ *
+ * Only the controller spares last ready pods and Services that opt out, and keeps to the scope. The admission policy
+ * does not enforce these rules.
  */
 
 import { ignoreNotFound } from "../../lib/kube/errors.ts";

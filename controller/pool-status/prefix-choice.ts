@@ -3,11 +3,7 @@
  * so one node is enough to keep a prefix, but a new one needs more than half of them. A single node's report therefore
  * cannot decide, and neither can a minority on another network while the router is down.
  *
- * Limits:
- * - A standby controller watches the speakers only with `markPodsNotReady` or the web UI. Otherwise, after a change of
- *   leader, a dead node counts as running for up to 10 s, which delays calling in a witness or changing an IPv6 prefix.
- * - A change waits up to 70 s for a stopped speaker, and for a DHCPv6 renewal.
- * - A new leader forgets when the prefix last changed.
+ * Nodes that get their addresses by DHCPv6 have none in a new prefix until they renew, so the change waits for that.
  */
 import { parseIp } from "../../lib/address/ip.ts";
 import { formatIpv6Prefix, parseIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";

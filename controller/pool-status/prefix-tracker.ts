@@ -16,12 +16,16 @@ import type { PoolEntry } from "../ipam/pools/pools.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
 import { choosePrefix, type NodeReport, type PrefixInput, readReport, subnetsBeside } from "./prefix-choice.ts";
 
-/** How long a node without a report blocks a change. Its speaker may be restarting, and still know the old prefix. */
+/**
+ * How long a node without a report blocks a change. Its speaker may be restarting, and still know the old prefix. With
+ * the 10 s that its Lease takes to expire, a stopped speaker delays a change by up to 70 s.
+ */
 const REPORT_WAIT_MS = 60_000;
 /** How long a new prefix must stay the choice. Routers delay their advertisements by up to this (RFC 4861 6.2.6). */
 const CONFIRM_MS = 500;
 /** The same if it has a rival, in which the nodes may be about to finish duplicate address detection. */
 const CONFIRM_WITH_RIVAL_MS = 4_000;
+/** The time of the last change is kept only in memory, so a new leader does not wait. */
 const MIN_CHANGE_INTERVAL_MS = 60_000;
 /** An ordinary change passes through problems such as NoNodeAddress, so only one that lasts this long gets an event. */
 const WARN_AFTER_MS = 10_000;

@@ -1,6 +1,6 @@
 # Installs Berth with Flux. This has run with helm-controller 1.7.3, but not with a real source-controller.
-# Point a GitRepository named berth at your copy of this
-# repository. Without targetNamespace, the chart creates berth-system with its Pod Security label.
+# Point a GitRepository named berth at your copy of this repository. Without targetNamespace, the chart creates
+# berth-system with its Pod Security label.
 # The image must be on the nodes. Otherwise set the values image.repository and image.tag.
 #
 # Flux should report no drift. If you keep IPPools in Git as objects instead of values, Flux waits for each to be Ready,

@@ -5,8 +5,8 @@
  * All connections belong to one transport, so that they can be closed together. The program does so when a Lease
  * request gets no response, because a server that hangs keeps its connections open.
  *
- * @kubernetes/client-node only loads the configuration and authenticates. Berth has its own watches, because that
- * library's end too easily (reflector.ts), and its own HTTP client, which uses less memory (transport.ts).
+ * The library's own client is not used, because its watches end too easily (reflector.ts) and its requests need more
+ * memory (transport.ts).
  */
 import type { RequestOptions as HttpsOptions } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";

@@ -4,15 +4,13 @@
  * kernel still acknowledges them.
  *
  * Node.js cannot set this option. Only the controller and the speaker import this file, so the plugin needs no addon.
- *
- * A connection ends after 3 s without an acknowledgement. For that, each idle one sends a keepalive probe every second.
  */
 import type { Socket } from "node:net";
 import koffi from "koffi";
 
 const IPPROTO_TCP = 6;
 const TCP_USER_TIMEOUT = 18;
-/** Allows for three retransmissions on a LAN, or two keepalive probes. */
+/** Allows for three retransmissions on a LAN, or two of the keepalive probes that transport.ts turns on. */
 const USER_TIMEOUT_MS = Int32Array.of(3_000);
 
 const setsockopt =

@@ -2,11 +2,7 @@
  * The pure state machine of a node's DHCP client. It runs one machine per lease (lease.ts), paces their messages,
  * releases the leases that are no longer wanted, and decides when to report.
  *
- * Limits:
- * - If no speaker runs the client when you delete a Service, its lease is not released, but expires.
- * - A speaker that takes a lease over waits its full length before another server may move it.
- * - Berth ignores leases that last under 10 s or are outside the interface's subnets. It declines eight unusable
- *   addresses, and then one every 30 minutes.
+ * If no speaker runs the client when a Service is deleted, its lease is not released, but expires.
  */
 import type { DhcpLease, DhcpReport, DhcpRequest } from "../../lib/model/dhcp.ts";
 import {

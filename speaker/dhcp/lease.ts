@@ -6,11 +6,17 @@
  * An ACK schedules the next renewal. If "discover" or "request" fails, the machine backs off and starts again. A renewal
  * is always an INIT-REBOOT, because a server would send its reply to any other kind to the node that holds the address.
  *
- * Departures from RFC 2131, besides the timers, which are short so that Services do not stay pending:
- * - `chaddr` is a synthetic MAC, because servers would hand out the node's own address for the node's (section 4.4.1).
- * - Renewals and releases are broadcast, and T1 and T2 are ignored (sections 4.4.4, 4.4.5), so any node can renew.
+ * Departures from RFC 2131:
+ * - There is no random initial delay, and retries come sooner (sections 4.1, 4.4.1), so that Services do not stay
+ *   pending.
+ * - `chaddr` is a synthetic MAC, and the client asks for broadcast replies (section 4.4.1). With the node's MAC,
+ *   servers would hand out the node's own address.
+ * - Renewals and releases are broadcast, so that any node can send them, and T1 and T2 are ignored (sections 4.4.4,
+ *   4.4.5).
  * - The address is still announced after a NAK or the lease's end (sections 3.7, 4.4.5), because an outage of the
  *   server must not take Services down.
+ *
+ * Leases that last under 10 s or are outside the interface's subnets are ignored.
  */
 import { checkUsable, parseIp } from "../../lib/address/ip.ts";
 import type { DhcpLease, DhcpReport, DhcpRequest } from "../../lib/model/dhcp.ts";

@@ -35,6 +35,7 @@ export type LeaseStatus =
   /** The server has taken the address back, so the client takes any offer. Only an ACK replaces this status. */
   | { readonly type: "revoked"; readonly grant: Grant; readonly detail: string };
 
+/** Assumes that a lease taken over from another speaker has its full length left. No other server moves it sooner. */
 export function inherit(lease: DhcpLease | undefined, now: number): Grant | undefined {
   return lease && { lease, endMs: now + lease.seconds * 1_000 };
 }

@@ -15,9 +15,8 @@
  * solicitations are sent without a random delay and even after a reply, because a router may spread its prefixes over
  * several advertisements.
  *
- * Limits:
- * - If a router omits a prefix instead of withdrawing it, and ignores solicitations, the prefix stays until it expires.
- * - A speaker tracks 4 routers per interface and 8 prefixes per router, and drops advertisements over 1,500 bytes.
+ * A router that omits a prefix and also ignores solicitations never fails a check, so the prefix stays until it
+ * expires.
  */
 import { IPV6_PREFIXES_MAX, type ReportedPrefix, serializeIpv6Prefixes } from "../../lib/model/ipv6-prefixes.ts";
 import {

@@ -5,7 +5,7 @@
  *   long enough that a renewal falls due. The samples are the longest outages that a client saw. `renumbered` counts
  *   the Services whose VirtualIP was replaced, and `lapsed` those whose lease the server ever lacked. Both must be 0.
  *
- * Before they offer an address, dnsmasq checks it for 3 s and udhcpd for 2 s, which is not included.
+ * Before they offer an address, dnsmasq checks it for 3 s and udhcpd for 2 s, which `offer` does not include.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, target } from "../e2e/berth.ts";

@@ -1,8 +1,6 @@
 /**
- * Starts the lab that the variables BERTH_LAB_… describe, so that the same tests and benchmarks run in different labs.
- *
- * The variables:
- * - BERTH_LAB=keep uses the lab from `make lab-up`. Run jest with a --testMatch for the e2e files.
+ * Starts the lab that the variables BERTH_LAB_… describe, so that tests and benchmarks run in different labs:
+ * - BERTH_LAB=keep uses the lab from `make lab-up`. Run jest with a --testMatch that selects `*.e2e.ts`.
  * - BERTH_LAB_ROWS=cable,split selects rows of the fault matrix.
  * - BERTH_LAB_NETWORK is flannel, or cilium, which first compiles for 20 minutes.
  * - BERTH_LAB_PROXY=iptables changes kube-proxy's mode. The `dead-node/` benchmarks, except `500-services`, follow this

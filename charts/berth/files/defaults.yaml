@@ -35,9 +35,9 @@ imagePullSecrets: []
 loadBalancerClass: ""
 
 # The duration of Berth's Leases, from 10 to 60. Set 40 if the cluster's datastore is on an SD card or eMMC: Berth then
-# writes a quarter as often, but some failures take four times as long to detect. That also delays a dead node's
-# DHCP and BGP status, the undoing of markPodsNotReady's marks, and the plugin's wait for an overdue Lease. Older releases
-# assume 10, so upgrade before you raise it, and return to 10 before a rollback.
+# writes a quarter as often, but some failures take four times as long to detect. It also slows a dead node's DHCP and
+# BGP status, undoing markPodsNotReady's marks, ending steering after a paused VM resumes, and the plugin's wait for an
+# overdue Lease. Older releases assume 10, so upgrade before you raise it, and return to 10 before a rollback.
 leaseSeconds: 10
 
 controller:

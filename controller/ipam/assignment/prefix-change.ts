@@ -7,10 +7,10 @@
  * that requests the suffix waits instead.
  *
  * Limits:
- * - A Service whose suffix you remove from `suffixes` stays in the old prefix. So does one that requests its full
+ * - A Service whose suffix was removed from `suffixes` stays in the old prefix. So does one that requests its full
  *   address, even if it shared that with others.
- * - If you remove or exclude a static address whose suffix is in the same pool's `suffixes`, its Service moves into the
- *   router's prefix.
+ * - If a static address is removed or excluded, and its suffix is in the same pool's `suffixes`, its Service moves into
+ *   the router's prefix.
  * - Events are rate limited, so beyond 50 Services in a namespace, or 100 in all, some get no `PrefixChanged` event.
  */
 import { formatIp, type Ip, sameIp } from "../../../lib/address/ip.ts";

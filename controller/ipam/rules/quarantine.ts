@@ -3,9 +3,6 @@
  * yet, no client can depend on it. The Service then gets another address, and this one is quarantined: its VirtualIP
  * stays until a set time, without Services, so that it is not allocated again. Once an address has been announced,
  * Berth only reports the conflict.
- *
- * Limits:
- * - A pool quarantines at most 5% of its addresses (4 to 1,000). Further Services keep their conflicting addresses.
  */
 
 import type { Family, Ip } from "../../../lib/address/ip.ts";
@@ -22,7 +19,7 @@ import { PROXY_ARP_THRESHOLD } from "../pools/reserved-addresses.ts";
 const QUARANTINE_DURATION: Backoff = { minMs: 600_000, maxMs: 86_400_000 };
 /**
  * Per IP family, a pool may quarantine a twentieth of its addresses. A small pool may still quarantine this many, and a
- * large one at most 1,000.
+ * large one at most 1,000. Further Services keep their conflicting addresses.
  */
 const MIN_QUARANTINE_LIMIT = 4;
 const POOL_SIZE_DIVISOR = 20n;

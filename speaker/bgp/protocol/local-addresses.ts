@@ -2,10 +2,8 @@
  * Chooses a session's source address, next hops and router ID from the node's addresses. It avoids floating addresses,
  * such as kube-vip's and keepalived's, and keeps an address for as long as it exists.
  *
- * Limits:
- * - IPv6 routes carry a link-local next hop only on link-local sessions.
- * - Berth avoids floating addresses, such as kube-vip's, as source and next hop, unless the Node's InternalIP is
- *   floating or missing.
+ * If the Node's InternalIP is itself floating, or is missing, a floating address may still be chosen. IPv6 routes carry
+ * a link-local next hop only on link-local sessions.
  */
 import { checkUsable, type Family, formatIp, type Ip, parseIp, sameIp } from "../../../lib/address/ip.ts";
 import { subnetContains } from "../../../lib/address/range.ts";

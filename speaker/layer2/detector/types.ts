@@ -77,7 +77,10 @@ export interface DetectorProbe {
    * three probes of a burst and for a gateway whose MAC is not known yet.
    */
   readonly mac: string;
-  /** The IPv6 destination: the target's link-local address, or "" for ff02::1. Unused for IPv4. */
+  /**
+   * The IPv6 destination: the target's link-local address, or "" for ff02::1. Unused for IPv4. Unlike in RFC 4861
+   * section 7.2.2, it is not the probed address, because the holder's kernel would forward such a probe.
+   */
   readonly destination: string;
 }
 

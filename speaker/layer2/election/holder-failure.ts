@@ -5,8 +5,9 @@
  * If a node takes over during an API outage and then fails too, only the peers that saw its announcement detect that
  * second failure.
  *
- * After this node starts or reconnects, a NotReady holder that replies gets a minute to renew its Lease. A holder that
- * is no candidate for another reason, such as having no ready pod under externalTrafficPolicy Local, does not.
+ * When the only server returns after it has marked the other nodes NotReady, addresses with externalTrafficPolicy Local
+ * move to it. So do the others, if it kept its carrier while it was cut off. An address also moves back to a returning
+ * node that regains the API server seconds before the new holder does.
  */
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";

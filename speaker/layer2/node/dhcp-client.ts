@@ -1,9 +1,6 @@
 /**
  * Decides whether this node runs a pool's DHCP client (speaker/dhcp/). It uses the ranking of the election, but does not
  * affect it. Two clients for a moment are harmless, because they use the same MACs.
- *
- * Once no selected node is in the leases' subnet, as after a change of router, the client runs on the default route's
- * network, unless `l2.interfaces` restricts that.
  */
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { DHCP_REPORTS_ANNOTATION, type DhcpPoolRequest } from "../../../lib/model/dhcp.ts";
@@ -63,7 +60,8 @@ export function findDhcpRole(state: SpeakerState, request: DhcpPoolRequest): Dhc
 
 /**
  * The interfaces that may run the client, by node. If any selected node, even a dead one, has an interface in a lease's
- * subnet, only such interfaces qualify. A server on another LAN would renumber the Services.
+ * subnet, only such interfaces qualify. A server on another LAN would renumber the Services. Otherwise, as after a
+ * change of router, those that `l2.interfaces` names qualify, or else those with a default route.
  */
 function selectInterfaces(
   state: SpeakerState,

@@ -4,9 +4,9 @@
  * backlog, earlier rounds and the request form go first, so that when this node takes over many addresses, every one is
  * announced once before any is announced twice.
  *
- * That is more and slower than RFC 5227 section 2.3 and RFC 4861 section 7.2.6 ask for, because Linux ignores a new MAC
- * within a second of the previous update, and frames are often lost during a failover. Advertisements go to all nodes,
- * and not only to routers (RFC 9131 section 4.1), because hosts must learn of a move too.
+ * RFC 5227 section 2.3 and RFC 4861 section 7.2.6 have fewer rounds, but frames are often lost during a failover. The
+ * interval is over a second, because Linux ignores a new MAC within a second of the previous update. Advertisements go
+ * to all nodes, and not only to routers (RFC 9131 section 4.1), because hosts must learn of a move too.
  */
 
 import {

@@ -2,10 +2,6 @@
  * Tracks on which interfaces this node gets replies from other hosts. The reports come from the failure detector. The
  * node is isolated on an interface where no host replies, for example because its switch port is dead. The node
  * publishes its isolation in its Lease. All nodes then rank it last.
- *
- * When the only server returns after it has marked the other nodes NotReady, Local addresses move to it. So do the
- * others, if it kept its carrier while it was cut off. An address also moves back to a returning node that regains the
- * API server seconds before the new holder does.
  */
 import type { PeersState } from "../../lease/peer-leases.ts";
 

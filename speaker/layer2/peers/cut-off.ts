@@ -9,9 +9,8 @@
  * while a peer with an expired Lease replies for an address. Watching the kubelets' Leases would add API traffic that
  * grows with the square of the number of nodes.
  *
- * Deleted rules are therefore noticed only in layer 2, and only if the speaker loses the API server with them.
- *
- * Without the permission to read kubelets' Leases, such a node keeps its addresses.
+ * Deleted rules are therefore noticed only in layer 2, only if the speaker loses the API server with them, and only if
+ * the speakers may read the kubelets' Leases. Otherwise the node keeps its addresses.
  */
 import { type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import type { Peers } from "./peers.ts";

@@ -6,7 +6,7 @@
  * (detector/witnesses.ts) show whether this node is still connected.
  *
  * Limits:
- * - If two nodes lose IPv4 or IPv6 connectivity, but not both, addresses move back and forth.
+ * - If only one IP family fails between two nodes, addresses move back and forth.
  * - Berth misses a switch port that has link but has dropped all frames since the speaker started.
  * - If an address is announced on two networks, Berth detects a failure on only one of them.
  * - Without IPv6 link-local addresses on the nodes, IPv6 addresses move after a speaker crash only once the Lease

@@ -7,14 +7,11 @@
  *        │                         └── gap > 5 s, or frames were dropped ──▶ fenced
  *        └── main thread unresponsive for 3 s ─────────────────────────────▶ fenced ──resume──▶ running
  *
- * Requests that arrive during a gap get no reply, and the client retries a second later.
+ * Requests that arrive during a gap get no reply, and the client retries a second later. Under constant overload, a
+ * client that resolves the address, as UDP clients do about every 35 s, may miss several replies in a row: for up to 8
+ * s in simulation.
  *
  * Times are milliseconds of CLOCK_BOOTTIME, which keeps counting while the machine is suspended.
- *
- * Limits:
- * - A request that arrives while the holder's speaker stalls for over 150 ms gets no reply. Under constant overload, a
- *   client that resolves the address, as UDP clients do about every 35 s, may miss several in a row: for up to 8 s in
- *   simulation.
  */
 import { assertNever } from "../../../lib/runtime/errors.ts";
 

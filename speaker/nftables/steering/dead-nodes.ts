@@ -5,8 +5,8 @@
  * rebooted, and its old pods may still be listed as ready. Times are monotonic milliseconds.
  *
  * Limits:
- * - A node that was away for more than 3 s is avoided until its speaker renews its Lease, which needs the API server.
- *   If kube-proxy then lags for more than a minute after a reboot, requests go to the node's old pods.
+ * - A node that is back within 3 s needs no renewal, but any other stays dead for as long as the API server is down.
+ * - If kube-proxy lags for longer than PROXY_LAG_MS after a reboot, requests go to the node's old pods.
  * - A node that loses both the announcing network and the API server counts as dead, even if its pods use another
  *   network. Their connections are reset.
  */

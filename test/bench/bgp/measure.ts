@@ -9,8 +9,10 @@
  * The goals are 250 ms for `endpoint`, 500 ms for `dead/bfd-100`, 1.2 s for `dead/bfd-300`, 10 s for `dead/hold`, 1 s
  * for `routes`, 3 MiB of extra memory for announcing them, and no lost connection or needless reset.
  *
- * Rarely, the router's rehashing makes a new connection fail with "no route to host": 4 in about 300,000 while nodes
- * were drained constantly. `drain` needs zebra's --v6-rr-semantics.
+ * `drain` lost no new connection in ten runs, with zebra's --v6-rr-semantics, and each edit none in one. With graceful
+ * restart (`update/graceful`, `update/bfd`), an upgrade changed no route and broke no connection. Rarely, the router's
+ * rehashing makes a new connection fail with "no route to host": 4 in about 300,000 while nodes were drained
+ * constantly.
  */
 import { ApiClient } from "../api-client.ts";
 import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";

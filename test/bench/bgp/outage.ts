@@ -6,9 +6,9 @@
  * Three nodes peer with all four routers at once, so the slowest router sets the duration: about 30 s for `edit`, 117 s
  * for `two-edits` and 40 s for `rollout`.
  *
- * With one announcing node, the highest of three runs on a loaded machine is 0.6 s for `edit`, 1.3 s for `two-edits`
- * and 0.7 s for `rollout` with FRR, BIRD and OpenBGPD 7.7. With GoBGP 3.10, it is 5.6 s, 11.1 s and 5.7 s. OpenBGPD can
- * reject a node for a minute after its second reset.
+ * With one announcing node on a loaded machine, the longest gap with FRR, BIRD and OpenBGPD 7.7 was 0.6 s for `edit`
+ * and 0.7 s for `rollout` (three runs each), and 1.3 s for `two-edits` (one run). With GoBGP 3.10, it was 5.6 s, 5.7 s
+ * and 11.1 s. OpenBGPD can reject a node for a minute after its second reset.
  */
 import { type Figure, type Measurement, printFigures, runs } from "../figures.ts";
 import { inSharedLab } from "../fixture.ts";

@@ -1,7 +1,8 @@
 /**
  * `burst/…` and `restart/…`: runs inside.ts in a network namespace that lives no longer than the bench.
  *
- * The burst of 1,000 and the restart are medians of three rounds. The burst of 10,000 is one run.
+ * In docs/measurements.md, the burst of 1,000 and the restart are medians of three rounds, and the burst of 10,000 is
+ * one run.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -8,11 +8,15 @@
  * rules at most once a second.
  *
  * There are two pods, or one on each node if the nodes are servers or there are six. kube-proxy is in nftables mode
- * unless BERTH_LAB_PROXY is set. The manual's `steered/holder` is from iptables mode.
+ * unless BERTH_LAB_PROXY is set. The manual's `steered/holder` was measured in iptables mode.
  *
- * With three nodes and avoidDeadNodes, the slowest request takes 1.1 s and UDP flows resume within 0.8 s. If the holder
- * died, a busy connection is reset after 0.5 s. After 150 s, the returned node's pod serves again within 52 s, because
- * the kubelet backs off for up to a minute. With 500 Services, the setting adds 1 to 3 MiB to an idle speaker.
+ * With three nodes and avoidDeadNodes, the slowest request took 1.1 s and UDP flows resumed within 0.8 s. If the holder
+ * died, a busy connection was reset after 0.5 s. No request failed when the node returned after 5 s, 5 minutes or a
+ * reboot (`return/…`, 1 to 3 runs each). After an outage of 150 s, its pod served again within 52 s, because the
+ * kubelet backs off for up to a minute. With 500 Services, the setting adds 1 to 3 MiB to an idle speaker, whose memory
+ * also varies that much between starts.
+ *
+ * With markPodsNotReady alone, the Service with policy Local lost no request while the node was dead.
  */
 import type { Berth } from "../../e2e/berth.ts";
 import { formatFigure, type Measurement, medianOf, runs } from "../figures.ts";

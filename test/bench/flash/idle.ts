@@ -1,9 +1,10 @@
 /**
  * What an idle cluster writes to kine, and the CPU that Berth uses meanwhile.
  *
- * The figures cover three minutes without a compaction. The bytes include the kubelets' events. Without those, 40 s
- * gives 2.1 times the bytes of a cluster without Berth. Much of the CPU time does not depend on Leases: a speaker
- * spends 4.8 millicores on probing its peers, and the kubelet's health checks cost it 0.5 and the controllers 0.7.
+ * The figures cover three minutes without a compaction. The bytes include the kubelets' events. Without those, a
+ * cluster with `leaseSeconds: 40` writes 2.1 times the bytes of one without Berth. Much of the CPU time does not depend
+ * on Leases: a speaker spends 4.8 millicores on probing its peers, and the kubelet's health checks cost it 0.5 and the
+ * controllers 0.7.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { apiGet } from "../../lab/cluster/api-probe.ts";

@@ -2,6 +2,9 @@
  * `flash`: what `leaseSeconds` saves and costs, on kine with three nodes. One lab measures the cluster without Berth,
  * with the default and with 40 s, in about 20 minutes. The idle figures come first, because faults disturb the
  * cluster for a while.
+ *
+ * Failover (5 runs), steering (2), planned moves (3), rollouts (2) and new Services (10) took about equally long with
+ * both settings.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Berth } from "../../e2e/berth.ts";

@@ -2,6 +2,13 @@
  * `failover/…`: the rows of the fault matrix. A sample is the longest time for which any Service accepted no new
  * connection, or 0 if no connection failed. A connection counts as lost only if it gets no SYN-ACK, even if a reset
  * follows.
+ *
+ * The longest outages of the rows that the table in docs/measurements.md leaves out, in three runs unless stated:
+ * - `node` 321 ms, `api-slow` 340 ms, `iface` 396 ms, and `etcd-full`, which is two failovers, 5.0 s (one run).
+ * - `kill` 23 ms and `freeze-5` 28 ms, or 2.4 s and 2.5 s for clients without a cached ARP entry.
+ * - `sigterm` 36 ms, `rollout` 0, `exclude` 16 ms, `local-endpoint` 53 ms, and `drain` 86 ms, with pods that serve
+ *   briefly after SIGTERM.
+ * - `notready` 22 ms and `api-cut` 25 ms (one run each), and `cpu` 0 (two runs).
  */
 import type { Berth } from "../../e2e/berth.ts";
 import { type Figure, runs } from "../figures.ts";

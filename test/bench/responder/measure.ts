@@ -1,6 +1,8 @@
 /**
  * Measures the responder: starts a speaker for each number of addresses, sends it rounds of requests, and measures its
  * CPU and memory use.
+ *
+ * The figures in docs/measurements.md are medians of three rounds.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

@@ -4,11 +4,11 @@
  * selects other clusters.
  *
  * The shipped watches and heartbeats, many to a process, and the controller run with 13 kB Nodes and 50 Services. There
- * are no elections and no kubelet Leases. All figures are in the slowed time, and traffic has three samples.
+ * are no elections and no kubelet Leases. To fit on two cores, the clocks run up to four times slower. All figures are
+ * in that slowed time, and traffic has three samples.
  *
- * To fit on two cores, the clocks run up to four times slower. Recovery counts from killing the server, which takes 2
- * to 5 s to restart, until the watches are open. With 1,000 nodes, it transfers 1.2 GB and costs the server 95 s of CPU
- * time.
+ * Recovery counts from killing the server, which takes 2 to 5 s to restart, until the watches are open. With 1,000
+ * nodes, it transfers 1.2 GB and costs the server 95 s of CPU time.
  */
 import { runInNamespace } from "../burst/measure.ts";
 

@@ -2,7 +2,8 @@
  * The figures `scale/bgp/…`: the CPU time that one change costs a BGP speaker and the controller. Each program runs in
  * a process of its own with the Node.js flags of its manifest, against an API server in memory.
  *
- * With 1,000 nodes and 5,000 addresses, one new route takes 10 / 155 ms, and the controller's heap is 43 MiB.
+ * With 1,000 nodes and 5,000 addresses, one new route takes 10 ms at the median and 155 ms at the 99th percentile, and
+ * the controller's heap is 43 MiB.
  */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -7,7 +7,7 @@
  *
  * The main thread's CPU time with 1,000 nodes and 5,000 addresses, as median / 99th percentile:
  * - A Lease renewal: 0.2 / 0.7 ms. An unused label: 0.11 / 0.7 ms. An unrelated EndpointSlice: 0.07 / 0.5 ms.
- * - A node's death with 32 speakers, IPv6 and Local Services: 25 / 39 ms, or 153 ms if it held every address.
+ * - A node's death with 32 speakers, IPv6 and Local Services: 25 / 39 ms, or 153 ms if it held every address (one run).
  * - A Node becomes NotReady: 104 / 216 ms.
  *
  * With ten times the addresses, start-up, creation and deletion take 9, 6 and 6 times as long (with three nodes: 28, 11
