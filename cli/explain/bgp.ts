@@ -10,7 +10,7 @@ import {
 } from "../../controller/view/bgp.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
-import { endpointExclusion } from "../../speaker/eligibility/endpoints.ts";
+import { endpointExclusion, sharingAdvice } from "../../speaker/eligibility/endpoints.ts";
 import type { LastResortRank } from "../../speaker/eligibility/node.ts";
 import { endpointsOf, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
@@ -67,6 +67,8 @@ function whyNotAnnounced(
     ({ node }) =>
       connected.some((session) => session.node === node) && endpointExclusion(endpoints, node) === undefined,
   );
+  const sharing = serving.length === 0 && sharingAdvice(endpoints);
+  if (sharing) return `No node with an established BGP session can announce ${vip.address}. ${sharing}`;
   if (serving.length === 0)
     return "No node that the IPPool selects has both an established BGP session and a ready endpoint (externalTrafficPolicy Local). Run a pod on such a node, or use the policy Cluster";
   const eligible = serving.find(({ rank }) => rank !== undefined)?.node;

@@ -11,6 +11,7 @@ import { isProblemCondition } from "../../lib/model/conditions.ts";
 import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
+import { sharingAdvice } from "../../speaker/eligibility/endpoints.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { endpointsOf, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
@@ -43,17 +44,19 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   const drained = new Set(snapshot.nodes.filter(isDrained).map(({ meta }) => meta.name));
   const labelNode = (node: string): string => (drained.has(node) ? `${node} (drained)` : node);
   const standby = ordered.map((candidate) => candidate.node).filter((node) => node !== holder?.node);
-  const excludedByReason = Map.groupBy(excluded, (exclusion) => exclusion.reason);
+  const excludedByText = Map.groupBy(excluded, ({ reason, sharer }) => exclusionText(reason, sharer));
   const lines = [
     describeAnnouncement(vip, snapshot.wallMs, labelNode),
     ...(standby.length === 0 ? [] : [`standby nodes: ${formatList(standby.map(labelNode))}`]),
-    ...[...excludedByReason].map(([reason, nodes]) => {
+    ...[...excludedByText].map(([text, nodes]) => {
       const names = nodes.map((exclusion) => exclusion.node);
-      return `${formatList(names)} not eligible: ${exclusionText(reason)}`;
+      return `${formatList(names)} not eligible: ${text}`;
     }),
   ];
   const link = { what: vip.address, ...(holder === undefined ? {} : { since: holder.since }) };
-  const wrongSubnet = excludedByReason.has("no-interface") ? describeWrongSubnet(snapshot, vip) : undefined;
+  const wrongSubnet = excluded.some(({ reason }) => reason === "no-interface")
+    ? describeWrongSubnet(snapshot, vip)
+    : undefined;
   // The Announced condition has a less specific form of the same advice.
   const problems = vip.conditions
     .filter((condition) => isProblemCondition(condition) && !(wrongSubnet && condition.type === "Announced"))
@@ -61,7 +64,9 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   if (problems.length > 0 || (holder === undefined && standby.length === 0)) {
     const remedyByReason = remediesIn(snapshot);
     const remedies = new Set(ordered.length > 0 ? [] : excluded.flatMap(({ reason }) => remedyByReason[reason] ?? []));
-    const wayOut = [problems[0] ?? wrongSubnet ?? `No node can announce ${vip.address}`, ...remedies].join("; ");
+    const sharing = excluded.some(({ sharer }) => sharer) ? sharingAdvice(endpointsOf(snapshot, vip)) : undefined;
+    const cause = problems[0] ?? wrongSubnet ?? sharing ?? `No node can announce ${vip.address}`;
+    const wayOut = [cause, ...remedies].join("; ");
     return { ...link, state: "broken", lines: [...problems, ...lines], wayOut };
   }
   if (holder === undefined) {
@@ -157,7 +162,7 @@ export function ineligibilityMessage(snapshot: Snapshot, vip: VirtualIP, node: s
   const exclusion = excluded.find((exclusion) => exclusion.node === node);
   if (exclusion === undefined) return unknownNodeMessage(snapshot, node);
   const cause = exclusion.reason === "speaker-lease-expired" ? describeSilentSpeaker(snapshot, node) : undefined;
-  return `cannot move ${vip.address} to node "${node}": ${cause ?? exclusionText(exclusion.reason)}`;
+  return `cannot move ${vip.address} to node "${node}": ${cause ?? exclusionText(exclusion.reason, exclusion.sharer)}`;
 }
 
 /** Returns an error message if the cluster has no such node, otherwise undefined. */

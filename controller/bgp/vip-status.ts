@@ -9,6 +9,8 @@ import {
   withCondition,
 } from "../../lib/model/conditions.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
+import { serviceKey } from "../../lib/model/service.ts";
+import { formatSharingAdvice } from "../../lib/model/sharing-advice.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { holderOf, ipOfVipName } from "../ipam/allocation/vips.ts";
@@ -46,7 +48,7 @@ export function planVipStatus(
 }
 
 function announcedCondition(
-  { address, pool }: VirtualIP,
+  { address, pool, services }: VirtualIP,
   rules: BgpRules,
   isAnnounced: boolean,
   peers: readonly BGPPeer[],
@@ -79,8 +81,10 @@ function announcedCondition(
   }
   const hasSelector = rules.routes?.some(({ nodeSelector }) => nodeSelector !== undefined) === true;
   const selectors = hasSelector ? `that bgp.routes of IPPool "${pool}" selects a connected node, ` : "";
+  const local = services.filter(({ externalTrafficPolicy }) => externalTrafficPolicy === "Local").map(serviceKey);
+  const sharing = services.length > 1 && local.length > 0 ? `. ${formatSharingAdvice(local)}` : "";
   return notAnnounced(
     "NoRoute",
-    `check that the Service has a ready endpoint (with externalTrafficPolicy Local, on a node that has a BGP session), ${selectors}and that a session carries IPv${address.includes(":") ? 6 : 4} routes`,
+    `check that the Service has a ready endpoint (with externalTrafficPolicy Local, on a node that has a BGP session), ${selectors}and that a session carries IPv${address.includes(":") ? 6 : 4} routes${sharing}`,
   );
 }

@@ -4,6 +4,7 @@
  */
 import type { Family } from "../../lib/address/ip.ts";
 import type { EndpointSlice, SliceBackends } from "../../lib/model/endpoint-slice.ts";
+import { formatSharingAdvice } from "../../lib/model/sharing-advice.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 
 /**
@@ -82,7 +83,7 @@ export function mergeServiceSlices(slices: readonly SliceSummary[]): ServiceEndp
 
 /**
  * The combined endpoints of all Services that share an address. To announce the address, a node needs an endpoint of
- * each of those Services that has externalTrafficPolicy Local.
+ * each of those Services that has externalTrafficPolicy Local and a ready endpoint somewhere.
  */
 export interface AddressEndpoints {
   /** At least one Service uses the address. */
@@ -99,6 +100,8 @@ export interface AddressEndpoints {
   readonly readyNodes: ReadonlySet<string> | undefined;
   /** With externalTrafficPolicy Local, the nodes that have an endpoint that still serves traffic, ready or not. */
   readonly servingNodes: ReadonlySet<string> | undefined;
+  /** If the address is shared, the Services that restrict `readyNodes`, by `namespace/name`. Never empty. */
+  readonly localSharers?: readonly { readonly service: string; readonly ready: ReadonlySet<string> }[];
 }
 
 /** Endpoints that exclude no node. */
@@ -109,28 +112,43 @@ export const ANY_ENDPOINT: AddressEndpoints = {
   servingNodes: undefined,
 };
 
+/**
+ * A Service without a ready endpoint never restricts where the others are announced, although its terminating pods may
+ * then lose traffic. If no Service has a ready endpoint, a node may announce as long as it can serve any of them.
+ */
 export function addressEndpoints(
   vip: VirtualIP,
   family: Family,
   byService: ReadonlyMap<string, ServiceEndpoints>,
 ): AddressEndpoints {
-  const found = vip.services.map((service) => ({
-    local: service.externalTrafficPolicy === "Local",
-    endpoints: byService.get(`${service.namespace}/${service.name}`)?.[family],
-  }));
-  const local = found.filter((entry) => entry.local && !entry.endpoints?.isOnEveryNode).map((entry) => entry.endpoints);
+  const found = vip.services.map(({ namespace, name, externalTrafficPolicy }) => {
+    const service = `${namespace}/${name}`;
+    const { hasAny, ready, serving, isOnEveryNode } = byService.get(service)?.[family] ?? NO_ENDPOINTS;
+    const isLocal = externalTrafficPolicy === "Local" && !isOnEveryNode;
+    // Endpoints that are on no node serve only the policy Cluster.
+    const isReady = ready.size > 0 || (!isLocal && hasAny && serving.size === 0);
+    return { service, hasAny, ready, serving, isLocal, isReady };
+  });
+  const unrestricted = { ...ANY_ENDPOINT, hasServices: found.length > 0, hasAny: found.some(({ hasAny }) => hasAny) };
+  const local = found.filter(({ isLocal }) => isLocal);
+  if (!found.some(({ isReady }) => isReady)) {
+    if (local.length === 0 || found.some(({ isLocal, hasAny }) => !isLocal && hasAny)) return unrestricted;
+    const servingNodes = local.map(({ serving }) => serving).reduce((left, right) => left.union(right));
+    return { ...unrestricted, readyNodes: NO_ENDPOINTS.ready, servingNodes };
+  }
+  const required = local.filter(({ isReady }) => isReady);
+  if (required.length === 0) return unrestricted;
   return {
-    hasServices: found.length > 0,
-    hasAny: found.some((entry) => entry.endpoints?.hasAny === true),
-    readyNodes: intersection(local.map((localEndpoints) => localEndpoints?.ready)),
-    servingNodes: intersection(local.map((localEndpoints) => localEndpoints?.serving)),
+    ...unrestricted,
+    readyNodes: required.map(({ ready }) => ready).reduce((left, right) => left.intersection(right)),
+    servingNodes: required.map(({ serving }) => serving).reduce((left, right) => left.intersection(right)),
+    ...(found.length > 1 ? { localSharers: required } : {}),
   };
 }
 
-/** Returns undefined for an empty list. An undefined element counts as an empty set. */
-function intersection(sets: readonly (ReadonlySet<string> | undefined)[]): ReadonlySet<string> | undefined {
-  const [first, ...rest] = sets.map((set) => set ?? new Set<string>());
-  return first === undefined ? undefined : rest.reduce((left, right) => left.intersection(right), first);
+/** The remedy for a shared address that no node can announce, if its Local Services restrict the nodes. */
+export function sharingAdvice({ localSharers }: AddressEndpoints): string | undefined {
+  return localSharers && formatSharingAdvice(localSharers.map(({ service }) => service));
 }
 
 export type EndpointExclusion = "no-endpoint" | "local-endpoint-terminating" | "no-local-endpoint";

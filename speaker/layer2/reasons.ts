@@ -137,8 +137,12 @@ export function lacksEndpoint(exclusion: ExclusionReason | undefined): boolean {
   return exclusion === "no-endpoint" || exclusion === "no-local-endpoint";
 }
 
-/** The exclusions in words a user can act on, for the message of a condition. */
-export function exclusionText(reason: ExclusionReason): string {
+/**
+ * The exclusions in words a user can act on, for the message of a condition.
+ * @param sharer See `ExcludedNode`.
+ */
+export function exclusionText(reason: ExclusionReason, sharer?: string): string {
+  if (sharer !== undefined) return `it has no ready endpoint of ${sharer} (externalTrafficPolicy Local)`;
   return EXCLUSION_TEXTS[reason];
 }
 

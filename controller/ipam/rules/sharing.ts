@@ -101,9 +101,12 @@ export function describeSharingConflict(
   vip: VirtualIP,
 ): string | undefined {
   const text = shareRefusal(context, service, sharingKey, vip);
-  return text === undefined
-    ? undefined
-    : `${vip.address} is shared with ${text}. Make the Services compatible, or move one to a different address`;
+  if (text === undefined) return undefined;
+  const others = vip.services.filter((entry) => entry.uid !== service.meta.uid);
+  const impact = [service, ...others].some(({ externalTrafficPolicy }) => externalTrafficPolicy === "Local")
+    ? " The address is unreachable unless one node has a ready pod of each Local Service that has any."
+    : "";
+  return `${vip.address} is shared with ${text}.${impact} Make the Services compatible, or move one to a different address`;
 }
 
 interface Joinable {

@@ -97,6 +97,8 @@ export interface Candidate {
 export interface ExcludedNode {
   readonly node: string;
   readonly reason: ExclusionReason;
+  /** If the address is shared and the node lacks a ready endpoint, the first Service of which it has none. */
+  readonly sharer?: string;
 }
 
 export interface Candidates {
@@ -139,7 +141,11 @@ export function findExcluded(address: AddressInfo, nodes: readonly ClusterNode[]
   const excluded: ExcludedNode[] = [];
   for (const clusterNode of nodes) {
     const reason = evaluateNode(address, clusterNode);
-    if (typeof reason === "string") excluded.push({ node: clusterNode.name, reason });
+    if (typeof reason !== "string") continue;
+    const node = clusterNode.name;
+    const isLocalReason = reason === "no-local-endpoint" || reason === "local-endpoint-terminating";
+    const sharer = isLocalReason && address.endpoints.localSharers?.find(({ ready }) => !ready.has(node))?.service;
+    excluded.push(sharer ? { node, reason, sharer } : { node, reason });
   }
   return excluded.sort((left, right) => compare(left.node, right.node));
 }

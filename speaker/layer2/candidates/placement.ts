@@ -88,6 +88,8 @@ export interface Placement extends Ranking {
   readonly isReporter: boolean;
   /** How to correct the pool, if no node is in the address's subnet. Set only for the reporter. */
   readonly subnetAdvice?: string | undefined;
+  /** Set only if there are no candidates. */
+  readonly sharingAdvice?: string | undefined;
   /**
    * Nodes whose kernel has the address as a local address and so replies for it. Includes nodes that `excluded` lists
    * under another reason.

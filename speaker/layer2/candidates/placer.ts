@@ -9,7 +9,7 @@ import { formatSubnetAdvice } from "../../../lib/model/pool-advice.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import { ok } from "../../../lib/runtime/result.ts";
-import { ANY_ENDPOINT, addressEndpoints, type ServiceEndpoints } from "../../eligibility/endpoints.ts";
+import { ANY_ENDPOINT, addressEndpoints, type ServiceEndpoints, sharingAdvice } from "../../eligibility/endpoints.ts";
 import type { NodeInterface } from "./interfaces.ts";
 import { interfacesForAddress } from "./interfaces.ts";
 import { findLanSubnets, isOutsideAllSubnets } from "./lan-subnets.ts";
@@ -58,7 +58,7 @@ interface Group {
 type OwnInterfaces = Pick<Eligibility, "usable" | "segments" | "unusable">;
 
 /** The part of a placement that does not depend on the hash of the address. */
-type SharedPlacement = Omit<Placement, "ip" | "weightOf" | "isReporter" | "subnetAdvice">;
+type SharedPlacement = Omit<Placement, "ip" | "weightOf" | "isReporter" | "subnetAdvice" | "sharingAdvice">;
 
 /**
  * Computes placements for one state of the nodes, and must be replaced when that changes. Its only mutable state is a
@@ -109,7 +109,8 @@ export class Placer {
     // The subnet of a lease is the DHCP server's choice, so no edit of the pool's addresses would help.
     const subnets = isReporter && vip.dhcp === undefined ? group.lanSubnets : undefined;
     const subnetAdvice = subnets && formatSubnetAdvice({ pool: vip.pool, family: ip.family, subnets });
-    return { ip, weightOf, isReporter, subnetAdvice, ...shared };
+    const advice = shared.candidates.size === 0 ? sharingAdvice(info.endpoints) : undefined;
+    return { ip, weightOf, isReporter, subnetAdvice, sharingAdvice: advice, ...shared };
   }
 
   #evaluateGroup(info: AddressInfo): Group {

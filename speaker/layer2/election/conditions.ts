@@ -87,19 +87,20 @@ function noCandidateMessage(context: ElectionContext, excluded: readonly Exclude
   );
   if (serviceWide !== undefined)
     return `No node announces ${context.state.address}: ${exclusionText(serviceWide.reason)}`;
-  const { subnetAdvice } = context.placement;
+  const { subnetAdvice, sharingAdvice } = context.placement;
   const lackingInterface = excluded.filter(({ reason }) => reason === "no-interface").length;
   const advice = subnetAdvice === undefined || lackingInterface === 0 ? "" : `. ${subnetAdvice}`;
   // Node names would add nothing, and could push the advice out of an event.
   if (advice !== "" && lackingInterface === excluded.length)
     return `No node can announce ${context.state.address}: ${exclusionText("no-interface")}${advice}`;
-  const byReason = Map.groupBy(excluded.slice(0, MAX_NODES_PER_MESSAGE), (exclusion) => exclusion.reason);
-  const texts = [...byReason].map(
-    ([reason, nodes]) => `${nodes.map(({ node }) => node).join(", ")}: ${exclusionText(reason)}`,
-  );
+  const listed = excluded.slice(0, MAX_NODES_PER_MESSAGE);
+  const byText = Map.groupBy(listed, ({ reason, sharer }) => exclusionText(reason, sharer));
+  const texts = [...byText].map(([text, nodes]) => `${nodes.map(({ node }) => node).join(", ")}: ${text}`);
+  // This comes before the nodes, because events are truncated.
+  const sharing = sharingAdvice && excluded.some(({ sharer }) => sharer) ? `${sharingAdvice}. ` : "";
   const more =
     excluded.length > MAX_NODES_PER_MESSAGE ? `; and ${excluded.length - MAX_NODES_PER_MESSAGE} more nodes` : "";
-  return `No node can announce ${context.state.address}. ${texts.join("; ")}${more}${advice}`;
+  return `No node can announce ${context.state.address}. ${sharing}${texts.join("; ")}${more}${advice}`;
 }
 
 /**
