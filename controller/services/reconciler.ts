@@ -141,7 +141,7 @@ export class ServiceReconciler {
     if (service !== undefined && isStatusRepair(service, plan)) {
       const waitMs = this.#repairs.waitMs(key, startedMs);
       if (waitMs > 0) return { type: "requeue", afterMs: waitMs };
-      this.#warnAboutOtherWriter(service, this.#repairs.hasWritten(key));
+      this.#warnAboutOtherWriter(service, plan, this.#repairs.hasWritten(key));
       this.#repairs.recordWrite(key, startedMs);
     }
     // Reserve the addresses and the namespace quota that the writes will use. There is no `await` between planning and
@@ -193,7 +193,9 @@ export class ServiceReconciler {
   }
 
   /** Each write by the other program briefly removes the addresses. */
-  #warnAboutOtherWriter(service: Service, isRepeated: boolean): void {
+  #warnAboutOtherWriter(service: Service, plan: Plan, isRepeated: boolean): void {
+    // A program that only added a hostname is the list's field manager too.
+    if (!plan.effects.some((effect) => effect.type === "write-service" && effect.ingress !== undefined)) return;
     const { ingress, ingressWriter } = service;
     if (ingressWriter === FIELD_MANAGER || (ingress.length > 0 && ingressWriter === undefined)) return;
     const message = otherWriterMessage(ingressWriter, isRepeated);

@@ -17,7 +17,7 @@ export interface Ingress {
   readonly ip: string;
   /** "" when absent. */
   readonly ipMode: string;
-  /** Set by cloud load balancers. Berth never writes it. */
+  /** Set by cloud load balancers and DNS controllers. Berth never adds one. */
   readonly hostname: string;
   /** Per-port status, set by cloud load balancers. Berth never writes it. Absent if empty. */
   readonly ports?: readonly IngressPort[];

@@ -16,7 +16,7 @@ import { ok, type Result } from "../../../lib/runtime/result.ts";
 import { isSharedAddressBeingCreated, ownerOf, vipsOfService } from "../allocation/allocations.ts";
 import { poolOf } from "../allocation/allocator.ts";
 import { priorEntries, priorIps, withoutPriorNote, withPriorNote } from "../allocation/prior-status.ts";
-import { ASSIGNED_CONDITION, isPublished, publishedIps } from "../allocation/published.ts";
+import { ASSIGNED_CONDITION, findPublishedAddress, isPublished, publishedIps } from "../allocation/published.ts";
 import type { PlanContext } from "../context.ts";
 import { POOL_SETTLE_MS } from "../pools/pool-settling.ts";
 import { resolvePool } from "../rules/pool-source.ts";
@@ -124,7 +124,7 @@ function planDecisions(
 ): Plan {
   const validRequest = request.ok ? request.value : undefined;
   const assigned = decisions.flatMap((decision) => (decision.type === "none" ? [] : [decision.ip]));
-  const ingress = assigned.map((ip) => ingressOf(formatIp(ip)));
+  const ingress = assigned.map((ip) => ingressOf(service, ip));
   const kept = new Set(
     decisions.map((decision) => (decision.type === "keep" || decision.type === "join" ? decision.vip.meta.name : "")),
   );
@@ -357,8 +357,12 @@ function withConfirmation(effects: readonly Effect[]): readonly Effect[] {
   return effects.length === 0 ? [] : [{ type: "confirm-service" }, ...effects];
 }
 
-function ingressOf(ip: string): Ingress {
-  return { ip, ipMode: "VIP", hostname: "" };
+/** Keeps a hostname that another controller added to Berth's entry, but not one from an earlier load balancer. */
+function ingressOf(service: Service, ip: Ip): Ingress {
+  const address = formatIp(ip);
+  const named = service.ingress.find((entry) => entry.ip === address && entry.hostname !== "");
+  const hostname = named && findPublishedAddress(service, ip) ? named.hostname : "";
+  return { ip: address, ipMode: "VIP", hostname };
 }
 
 function sameIngress(left: readonly Ingress[], right: readonly Ingress[]): boolean {
