@@ -198,7 +198,7 @@ export class ServiceReconciler {
     if (!plan.effects.some((effect) => effect.type === "write-service" && effect.ingress !== undefined)) return;
     const { ingress, ingressWriter } = service;
     if (ingressWriter === FIELD_MANAGER || (ingress.length > 0 && ingressWriter === undefined)) return;
-    const message = otherWriterMessage(ingressWriter, isRepeated);
+    const message = otherWriterMessage(ingressWriter, isRepeated, plan.outcome !== "not-assigned");
     if (message !== undefined) this.#deps.warn(serviceWarning(service, { reason: "StatusOverwritten", message }));
   }
 

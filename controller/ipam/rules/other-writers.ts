@@ -1,5 +1,7 @@
 /** Other programs that write to the status of Berth's Services, and how to stop each of them. */
 
+import { LB_CLASS } from "../../../lib/model/meta.ts";
+
 export const DISABLE_SERVICELB_HINT =
   "start every k3s server with --disable=servicelb (RKE2: without --enable-servicelb)";
 
@@ -58,8 +60,13 @@ export function otherWriterRemedy(manager: string | undefined): string {
  * edit.
  * @param manager the Service's `ingressWriter`, or undefined if the list was emptied and no field manager shows by whom
  * @param isRepeated whether the status was also repaired recently
+ * @param hasAddress whether Berth has assigned the Service an address
  */
-export function otherWriterMessage(manager: string | undefined, isRepeated: boolean): string | undefined {
+export function otherWriterMessage(
+  manager: string | undefined,
+  isRepeated: boolean,
+  hasAddress = true,
+): string | undefined {
   const known = findKnownWriter(manager);
   if (known === undefined && !isRepeated) return undefined;
   const impact = "Berth restores them each time, but new connections may fail until it does";
@@ -67,5 +74,7 @@ export function otherWriterMessage(manager: string | undefined, isRepeated: bool
     return `Another program is clearing the addresses in this Service's status. ${impact}. On k3s, the cause is ServiceLB: ${DISABLE_SERVICELB_HINT}`;
   }
   const writerName = known === undefined ? `"${manager}"` : `${known.program} (field manager "${manager}")`;
+  if (!hasAddress)
+    return `Addresses are written to this Service's status by ${writerName}. Berth clears them, because it manages the Service and has no address for it. To run both load balancers, set the chart value loadBalancerClass=${LB_CLASS} (the controller's --class-less=false), and give only Berth's Services that class. To use only Berth: ${otherWriterRemedy(manager)}`;
   return `The addresses in this Service's status are also written by ${writerName}. ${impact}. To fix: ${otherWriterRemedy(manager)}`;
 }

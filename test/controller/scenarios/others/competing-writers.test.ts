@@ -175,6 +175,19 @@ describe("names the other writer in a warning on the Service", () => {
     expect(cluster.addresses("web")).toEqual(["10.0.0.1"]);
   });
 
+  test("says that Berth clears the status of a Service that no pool selects, and how to run both", async () => {
+    const cluster = new TestCluster();
+    cluster.pool("first", ["10.0.0.1-10.0.0.3"], { namespaces: ["other"] });
+    cluster.service("web");
+    await cluster.settle();
+    await overwritten(cluster, "kube-vip", ["192.168.1.10"]);
+    expect(cluster.addresses("web")).toEqual([]);
+    expect(warningsOf(cluster)).toEqual([
+      expect.stringMatching(/kube-vip.*Berth clears.*loadBalancerClass=berth\.dev\/l2.*--class-less=false/),
+    ]);
+    expect(warningsOf(cluster).join()).not.toContain("restores");
+  });
+
   test("names a program that clears the list by the condition that it also wrote", async () => {
     const cluster = new TestCluster();
     cluster.pool("first", ["10.0.0.1-10.0.0.3"]);
