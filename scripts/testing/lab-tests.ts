@@ -44,6 +44,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "bgp-routes": 50,
   "broken-update": 420,
   cli: 90,
+  coexistence: 60,
   connections: 450,
   "connections-off": 150,
   dhcp: 110,
