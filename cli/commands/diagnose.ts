@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import { observeCluster, withEndpointsOnDeadNodes } from "../cluster/dead-nodes.ts";
 import type { OpenSession } from "../connect/session.ts";
 import { dataPlaneHints, runChecks } from "../doctor/checks.ts";
-import { addConnections, MAX_SERVICES_TESTED } from "../doctor/connections.ts";
+import { addConnections, CONNECTIONS_PER_SERVICE, MAX_SERVICES_TESTED } from "../doctor/connections.ts";
 import { skipped } from "../doctor/finding.ts";
 import { checkReachability } from "../doctor/reachability.ts";
 import { checkBerthRollouts, readClusterEnvironment } from "../doctor/read.ts";
@@ -28,7 +28,7 @@ export function addDiagnosisCommands(program: Command, openSession: OpenSession)
     .command("doctor")
     .summary("Check the cluster for problems, and open test connections to Services")
     .description(
-      `Check the cluster for problems, before or after installing Berth. This opens a TCP connection from this machine to each of up to ${MAX_SERVICES_TESTED} Services and, if that fails, to its NodePort. It sends no data, so it cannot tell a Service from a transparent proxy`,
+      `Check the cluster for problems, before or after installing Berth. This opens ${CONNECTIONS_PER_SERVICE} TCP connections from this machine to each of up to ${MAX_SERVICES_TESTED} Services and, if all fail, one to its NodePort. It sends no data, so it cannot tell a Service from a transparent proxy`,
     )
     .option("--no-connect", "Do not connect to Services or NodePorts, only to the API server")
     .addOption(new Option("-o, --output <format>", "Output format").choices(["json", "yaml"]))

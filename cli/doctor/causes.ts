@@ -41,8 +41,11 @@ export interface Attempt {
 }
 
 export interface TestedTarget extends Target {
+  /** The first attempt that failed, if any did. */
   readonly attempt: Attempt;
-  /** The attempts on the NodePort of the announcing node and of a standby node. Made only if `attempt` failed. */
+  /** How many of the attempts connected. */
+  readonly accepted?: number;
+  /** The attempts on the NodePort of the announcing node and of a standby node. Made only if none connected. */
   readonly viaHolder?: Attempt | undefined;
   readonly viaStandby?: Attempt | undefined;
 }
@@ -50,6 +53,7 @@ export interface TestedTarget extends Target {
 export interface Cause {
   /**
    * - "traffic", "announcement": `explain` finds this fault too.
+   * - "partial": some connections work.
    * - "address": the NodePort on the same node responds.
    * - "node": only the standby node's NodePort responds.
    * - "path": nothing responds for this Service, but another Service does.
@@ -58,6 +62,7 @@ export interface Cause {
   readonly type:
     | "traffic"
     | "announcement"
+    | "partial"
     | "source-ranges"
     | "target-port"
     | "no-route"
@@ -92,6 +97,14 @@ export function causeInCluster(snapshot: Snapshot, { service, address, port }: T
   const traffic = clusterTrafficLinks(snapshot, { ...service, ports: [port] });
   const announcement = vipsOf(snapshot, address).flatMap((vip) => announcementLinks(snapshot, vip));
   return findFault("traffic", traffic) ?? findFault("announcement", announcement);
+}
+
+/** A single attempt on a NodePort would succeed or fail by chance, so there is nothing to compare. */
+export function causeOfPartialFailure(snapshot: Snapshot, target: TestedTarget): Cause | undefined {
+  if (!target.accepted) return undefined;
+  const nodes = isRoutedOnly(entryPointOf(snapshot, target)) ? "each announcing node" : "the announcing node";
+  const text = `Connections are spread over the pods, so check that each pod listens, and that the pod network (the CNI, firewalls and NetworkPolicies) lets ${nodes} reach it`;
+  return { type: "partial", details: nodes, text };
 }
 
 /** Names the source ranges or the targetPort if they fit the way in which the connection failed. */

@@ -20,6 +20,7 @@ import {
   causeInCluster,
   causeInSpec,
   causeKey,
+  causeOfPartialFailure,
   causeOnNetwork,
   gotReply,
   type Target,
@@ -30,6 +31,8 @@ import { listRunningSpeakers } from "./speakers.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
 export const MAX_SERVICES_TESTED = 5;
+/** If one of two pods is unreachable, all of them reach the same pod in 1 run of 128. */
+export const CONNECTIONS_PER_SERVICE = 8;
 
 const UNANNOUNCED_NOTE =
   "no node is known to announce the address. A transparent proxy, another host or this machine's own kube-proxy may have accepted it, so test from another client";
@@ -41,6 +44,7 @@ export interface ConnectionFinding extends Finding {
 
 interface FailedConnection {
   readonly cause: Cause;
+  readonly isPartial: boolean;
   readonly affected: Required<AffectedAddress>;
 }
 
@@ -84,14 +88,15 @@ export function describeConnections(
   dataPlaneHints: readonly string[],
   hasBackends: boolean,
 ): readonly ConnectionFinding[] {
-  const reachesCluster = tested.some(({ attempt, viaHolder, viaStandby }) =>
-    [attempt, viaHolder, viaStandby].some(gotReply),
+  const reachesCluster = tested.some(
+    ({ attempt, accepted = 0, viaHolder, viaStandby }) =>
+      accepted > 0 || [attempt, viaHolder, viaStandby].some(gotReply),
   );
   const unannounced = tested.filter(
     ({ attempt, address }) => attempt.outcome === "connected" && !mayBeAnnounced(snapshot, address),
   );
   return tested.map((target) => {
-    const { service, address, port, attempt } = target;
+    const { service, address, port, attempt, accepted = 0 } = target;
     const subject = `${serviceKey(service.meta)}: ${address} port ${port.port}`;
     if (attempt.outcome === "connected") {
       const message = `${subject} accepted a connection from this machine`;
@@ -100,11 +105,15 @@ export function describeConnections(
     }
     const cause =
       (hasBackends ? causeInCluster(snapshot, target) : undefined) ??
+      causeOfPartialFailure(snapshot, target) ??
       causeInSpec(snapshot, target) ??
       causeOnNetwork(snapshot, target, reachesCluster, dataPlaneHints);
-    const message = `${subject} is not reachable from this machine (${attempt.text}). ${cause.text}`;
-    const affected = { address, services: serviceKey(service.meta), connection: `port ${port.port}: ${attempt.text}` };
-    return { isGood: false, message, failed: { cause, affected } };
+    const isPartial = accepted > 0;
+    const share = `${CONNECTIONS_PER_SERVICE - accepted} of ${CONNECTIONS_PER_SERVICE} connections failed: `;
+    const result = `${isPartial ? share : ""}${attempt.text}`;
+    const message = `${subject} is ${isPartial ? "only partly" : "not"} reachable from this machine (${result}). ${cause.text}`;
+    const affected = { address, services: serviceKey(service.meta), connection: `port ${port.port}: ${result}` };
+    return { isGood: false, message, failed: { cause, isPartial, affected } };
   });
 }
 
@@ -133,19 +142,20 @@ export function addConnections(
     const { cause = "", affected } = finding;
     return affected === undefined ? finding : { ...finding, affected: affected.map((entry) => annotate(entry, cause)) };
   });
+  const keyOf = ({ cause, isPartial }: FailedConnection): string => `${isPartial} ${causeKey(cause)}`;
   const groups = Map.groupBy(
     failures.filter((failed) => !explained.has(failed)),
-    ({ cause }) => causeKey(cause),
+    keyOf,
   );
   return [
     ...annotated,
     ...connections.flatMap(({ failed, ...finding }) => {
       if (failed === undefined) return finding;
-      const group = groups.get(causeKey(failed.cause));
+      const group = groups.get(keyOf(failed));
       if (group?.[0] !== failed) return [];
       if (group.length === 1) return finding;
       return failure(
-        `Not reachable from this machine. ${failed.cause.text}`,
+        `${failed.isPartial ? "Only partly" : "Not"} reachable from this machine. ${failed.cause.text}`,
         group.map(({ affected }) => affected),
       );
     }),

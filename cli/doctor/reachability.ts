@@ -7,7 +7,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { isRoutedOnly, type NodeAddress } from "../explain/next-steps.ts";
 import { type Attempt, entryPointOf, type Target, type TestedTarget } from "./causes.ts";
-import { type ConnectionFinding, chooseTargets, describeConnections } from "./connections.ts";
+import { CONNECTIONS_PER_SERVICE, type ConnectionFinding, chooseTargets, describeConnections } from "./connections.ts";
 import { skipped } from "./finding.ts";
 
 /** Linux reports an unanswered ARP request after 3 s, and that error says more than a timeout. */
@@ -55,14 +55,14 @@ export async function checkReachability(
 async function testTarget(snapshot: Snapshot, target: Target): Promise<TestedTarget> {
   const { port, nodePort } = target.port;
   const entry = entryPointOf(snapshot, target);
-  const attempt = await attemptConnection(
-    target.address,
-    port,
-    isRoutedOnly(entry) ? ROUTED_ATTEMPTS_BY_ERROR : ATTEMPTS_BY_ERROR,
-  );
-  if (attempt.outcome === "connected" || nodePort === undefined) return { ...target, attempt };
+  const attemptAddress = () =>
+    attemptConnection(target.address, port, isRoutedOnly(entry) ? ROUTED_ATTEMPTS_BY_ERROR : ATTEMPTS_BY_ERROR);
+  const others = Array.from({ length: CONNECTIONS_PER_SERVICE - 1 }, attemptAddress);
+  const attempts = await Promise.all([attemptAddress(), ...others]);
+  const failures = attempts.filter(({ outcome }) => outcome !== "connected");
+  const [attempt, accepted] = [failures[0] ?? attempts[0], attempts.length - failures.length];
   const { holder, standby } = entry;
-  if (holder?.ip === undefined) return { ...target, attempt };
+  if (accepted > 0 || nodePort === undefined || holder?.ip === undefined) return { ...target, attempt, accepted };
   const attemptNodePort = (node?: NodeAddress) =>
     node?.ip === undefined ? undefined : attemptConnection(node.ip, nodePort);
   const [viaHolder, viaStandby] = await Promise.all([attemptNodePort(holder), attemptNodePort(standby)]);

@@ -109,6 +109,22 @@ test("separates Berth from a firewall on the announcing node that drops forwarde
   }
 }, 120_000);
 
+test("reports a partial failure if the announcing node reaches only one of two pods", async () => {
+  await tenant.deploy("halves", ["n1", "n2"]);
+  const address = await createService("halves", 8080, { selector: { app: "halves" } });
+  await berth.expectReachable(address);
+  await run("move halves --to n1");
+  await berth.holder(address, (node) => node === "n1");
+  const rules = "table inet host_firewall { chain forward { type filter hook forward priority 0; policy drop; }; }";
+  expect(await lab.exec("n2", ["nft", "-f", "-"], { input: `${rules}\n` })).toMatchObject({ code: 0 });
+  try {
+    await runUntil("doctor", /halves: .* only partly reachable .*\d of 8 connections failed.*pod network/);
+  } finally {
+    await lab.exec("n2", ["nft", "delete", "table", "inet", "host_firewall"]);
+    await tenant.remove("halves");
+  }
+}, 120_000);
+
 test.each([
   ["ahead", 300_000],
   ["behind", -300_000],

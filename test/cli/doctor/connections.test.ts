@@ -1,6 +1,6 @@
 /** Tests how `doctor` connects to Services and interprets the results. */
 
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import type { Attempt, TestedTarget } from "../../../cli/doctor/causes.ts";
@@ -70,6 +70,12 @@ describe("interprets", () => {
       { viaHolder: TIMED_OUT, viaStandby: CONNECTED },
       /The fault is on n1.*firewall.*move 10.0.0.10 --to n2$/,
     ],
+    [
+      "a partial failure as one, and points to the pods",
+      {},
+      { accepted: 3 },
+      /is only partly reachable .*\(5 of 8 connections failed: timed out\)\. (?!.*arping).*each pod.*pod network/,
+    ],
     ["a timeout without a NodePort", {}, {}, /Run on n1: tcpdump/],
     ["a missing route", {}, { attempt: { outcome: "no-route", text: "no route" } }, /Add a route/],
     ["a timeout without ready pods", { endpointslices: [slice("web", "n2", false)] }, {}, /No pod is ready/],
@@ -103,10 +109,19 @@ describe("interprets", () => {
     expect(findings.flatMap(Object.keys)).not.toContain("failed");
   });
 
+  test("partial failures of several Services as one problem", async () => {
+    const { snapshot } = await loadSubject(HEALTHY_CLUSTER, "web");
+    const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt: TIMED_OUT, accepted: 4 }));
+    expect(addConnections([], describeConnections(snapshot, [...tested, ...tested], [], true))).toMatchObject([
+      { cause: expect.stringMatching(/^Only partly reachable/) },
+    ]);
+  });
+
   test("silence as this machine's fault only if nothing else replied", async () => {
     const silent = { viaHolder: TIMED_OUT, viaStandby: TIMED_OUT };
     expect(await diagnose({}, silent)).toContain(NETWORK_HINT);
     expect(await diagnose({}, silent, { attempt: CONNECTED })).not.toContain(NETWORK_HINT);
+    expect(await diagnose({}, silent, { accepted: 1 })).not.toContain(NETWORK_HINT);
   });
 });
 
@@ -198,6 +213,13 @@ describe("on real sockets", () => {
     expect(await check(portOf(server), closedPort)).toMatch(
       /accepted a connection from this machine\nARP and NDP were not tested/,
     );
+  });
+
+  test("connects several times, because each connection may reach another pod", async () => {
+    const arrivals = on(server, "connection");
+    await check(portOf(server), closedPort);
+    for (let count = 0; count < 8; count += 1) expect((await arrivals.next()).done).toBe(false);
+    await arrivals.return?.();
   });
 
   test("compares a refused connection with the NodePort", async () => {
