@@ -35,7 +35,13 @@ import { findDhcpCauses, findLeases, type LeaseRow, leaseRow } from "./dhcp.ts";
 import { findPrefixState, formatSuffixes } from "./ipv6-prefix.ts";
 import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
 import { withoutSteered } from "./steering.ts";
-import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, noControllerMessage } from "./view.ts";
+import {
+  type ClusterView,
+  hasActiveController,
+  hasSpeakerLeaseExpired,
+  logAdvice,
+  noControllerMessage,
+} from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
 const MAX_NODES_PER_MESSAGE = 8;
@@ -267,13 +273,13 @@ export function listSilentOnReadyNodes(view: ClusterView): readonly string[] {
 }
 
 /** For nodes from `listSilentOnReadyNodes`. A speaker reaches the API server through kube-proxy's rules. */
-export function silentSpeakerMessage({ namespace }: ClusterView, nodes: readonly string[]): string {
+export function silentSpeakerMessage(view: ClusterView, nodes: readonly string[]): string {
   const names = joinWithLimit(nodes, MAX_NODES_PER_MESSAGE);
   const problem =
     nodes.length === 1
       ? `The speaker on ${names} is not renewing its Lease`
       : `The speakers on ${names} are not renewing their Leases`;
-  return `${problem}. If the node is up and the pod is running (kubectl -n ${namespace} get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node`;
+  return `${problem}. ${logAdvice(view)}. If the log shows connection errors, kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node`;
 }
 
 export function agentNotReadyMessage(nodes: readonly string[]): string {

@@ -78,6 +78,11 @@ export function hasActiveController({ controller, leaseAges }: LeaseView): boole
   return controller !== undefined && controller.holder !== "" && leaseAges.controller < controller.leaseSeconds * 1_000;
 }
 
-export function noControllerMessage({ namespace }: ClusterView): string {
-  return `No controller is running. Check: kubectl -n ${namespace} get pods -l app.kubernetes.io/component=controller`;
+/** For a pod that renews no Lease. It stays Ready, so only its log shows why. */
+export function logAdvice({ namespace }: ClusterView): string {
+  return `If the pod is running (kubectl -n ${namespace} get pods -o wide), read its log: kubectl -n ${namespace} logs POD. "Unauthorized" means invalid credentials, as after its ServiceAccount was recreated: delete the pod`;
+}
+
+export function noControllerMessage(view: ClusterView): string {
+  return `No controller is active. ${logAdvice(view)}`;
 }

@@ -75,7 +75,7 @@ test("with one node, doctor names the node's clock", async () => {
 test.each([-300, -5, 300])("stopped processes are reported if their last renewal reads %i s from now", async (at) => {
   const { session, waited } = simulate({ n2: at, controller: at }, ["n2", "controller"]);
   expect(await doctorProblems(session)).toEqual([
-    expect.stringContaining("No controller is running"),
+    expect.stringContaining("No controller is active"),
     expect.stringContaining("The speaker on n2 is not renewing its Lease"),
   ]);
   expect(waited.ms).toBe(6_000);
@@ -99,7 +99,7 @@ test.each<readonly [Skews, number]>([
 
 test.each([
   [15_000, 0, []],
-  [17_000, 24_000, ["No controller is running", "The speaker on n2 is not renewing its Lease"]],
+  [17_000, 24_000, ["No controller is active", "The speaker on n2 is not renewing its Lease"]],
 ])("with leaseSeconds 40, Leases that stopped %i ms ago are observed for %i ms", async (agoMs, waitMs, problems) => {
   const leases = [
     speaker("n1"),

@@ -100,7 +100,7 @@ describe("explain for a Service", () => {
       "reports that there is no controller",
       { leases: [speaker("n1"), speaker("n2"), controller(300_000)] },
       ["Controller"],
-      "No controller is running",
+      "No controller is active",
     ],
     [
       "reports that the holder's speaker is dead",

@@ -10,7 +10,7 @@ import { CliRunner } from "../program.ts";
 
 const inShop = (object: Json): Json => JSON.parse(JSON.stringify(object).replaceAll('"default"', '"shop"'));
 const NO_SPEAKER = expect.stringContaining("No speaker is running");
-const NO_CONTROLLER = expect.stringContaining("No controller is running");
+const NO_CONTROLLER = expect.stringContaining("No controller is active");
 
 let program: CliRunner;
 

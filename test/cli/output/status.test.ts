@@ -44,10 +44,10 @@ test("status: lists problems first, each with a remedy", async () => {
   const { snapshot } = await loadSubject(lists, "web");
   const text = renderStatus(buildStatus(snapshot), true, NOW_MS, noColour);
   expect(text.split("\n").slice(0, 7)).toEqual([
-    "✗ No controller is running. Check: kubectl -n berth-system get pods -l app.kubernetes.io/component=controller",
+    '✗ No controller is active. If the pod is running (kubectl -n berth-system get pods -o wide), read its log: kubectl -n berth-system logs POD. "Unauthorized" means invalid credentials, as after its ServiceAccount was recreated: delete the pod',
     "    default/new",
     "✗ No speaker is running on n3. Check: kubectl -n berth-system get pods -o wide",
-    "✗ The speaker on n2 is not renewing its Lease. If the node is up and the pod is running (kubectl -n berth-system get pods -o wide), kube-proxy's rules are probably missing, as after a firewall reload: restart kube-proxy on the node",
+    '✗ The speaker on n2 is not renewing its Lease. If the pod is running (kubectl -n berth-system get pods -o wide), read its log: kubectl -n berth-system logs POD. "Unauthorized" means invalid credentials, as after its ServiceAccount was recreated: delete the pod. If the log shows connection errors, kube-proxy\'s rules are probably missing, as after a firewall reload: restart kube-proxy on the node',
     "✗ full",
     "    default/web",
     "",

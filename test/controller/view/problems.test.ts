@@ -115,7 +115,7 @@ describe("pending Services", () => {
 
   test.each<readonly [string, Lists]>([
     ["No free addresses", { services: pending("PoolExhausted", "No free addresses") }],
-    ["No controller is running", { services: [service("a"), service("b")], leases: [speaker("n1"), speaker("n2")] }],
+    ["No controller is active", { services: [service("a"), service("b")], leases: [speaker("n1"), speaker("n2")] }],
     [
       "No IPPool found",
       { ippools: [], services: pending("NoPool", "No IPPool found. Create one with free addresses from your network") },
