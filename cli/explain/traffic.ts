@@ -132,15 +132,21 @@ function endpointsLink(service: ServiceDetails, slices: readonly SliceDetails[])
   const lines = families.map((family) => `IPv${family}: ${describeEndpoints(byFamily[family])}`);
   const endpoints = families.map((family) => byFamily[family]);
   // `hasAny` means that some endpoint accepts traffic: it is ready, or terminating but still serving.
-  if (endpoints.every(({ hasAny, ready, serving }) => hasAny && (ready.size > 0 || serving.size === 0)))
-    return { what, state: "ok", lines };
+  const lacksNodeName = ({ hasAny, serving }: FamilyEndpoints): boolean => hasAny && serving.size === 0;
+  if (service.externalTrafficPolicy === "Local" && endpoints.some(lacksNodeName)) {
+    const wayOut =
+      "externalTrafficPolicy Local uses only endpoints that name a node. Set nodeName in the EndpointSlice, or use the policy Cluster";
+    return { what, state: endpoints.some(({ serving }) => serving.size > 0) ? "open" : "broken", lines, wayOut };
+  }
+  const unready = families.filter((family) => byFamily[family].ready.size === 0 && !lacksNodeName(byFamily[family]));
+  if (unready.length === 0) return { what, state: "ok", lines };
   const { namespace, name } = service.meta;
   const selector = formatSelector(service.selector);
   const state = endpoints.some(({ hasAny }) => hasAny) ? "open" : "broken";
-  const problem = endpoints.some(({ ready }) => ready.size > 0) ? "One IP family has no ready pod" : "No pod is ready";
+  const problem = unready.length < families.length ? "One IP family has no ready pod" : "No pod is ready";
   const wayOut =
     selector === ""
-      ? `The Service has no selector and lacks ready endpoints. Create an EndpointSlice for ${name}`
+      ? `The Service has no selector and lacks ready ${unready.map((family) => `IPv${family}`).join(" and ")} endpoints. Create an EndpointSlice for ${name}`
       : `${problem}. Check the pods: kubectl -n ${namespace} get pods -l ${selector}`;
   return { what, state, lines, wayOut };
 }

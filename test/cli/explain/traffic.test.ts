@@ -74,6 +74,16 @@ test.each<readonly [string, Lists, RegExp]>([
   ],
   ["endpoints without a node", endpoint({}), /✓ Endpoints IPv4: ready, without a node name/],
   [
+    "endpoints without a node as unusable with the policy Local",
+    { ...web({ selector: {}, externalTrafficPolicy: "Local" }), ...endpoint({}) },
+    /✗ Endpoints IPv4: ready, without a node name.*→ .*Set nodeName .* or use the policy Cluster$/s,
+  ],
+  [
+    "an IP family without endpoints, for a Service without a selector",
+    web({ selector: {}, ipFamilies: ["IPv4", "IPv6"] }),
+    /IPv4: ready on n2.*→ The Service has no selector and lacks ready IPv6 endpoints/s,
+  ],
+  [
     "terminating endpoints",
     endpoint({ nodeName: "n2", conditions: { ready: false, serving: true, terminating: true } }),
     /• Endpoints IPv4: only terminating pods, on n2/,
