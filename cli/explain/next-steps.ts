@@ -42,7 +42,7 @@ export function buildExplanationWithTest(
   const devices = isRoutedOnly(entry) || entry.mode === "both" ? "switches, routers" : "switches";
   const unchecked = skippedLink(
     "Connection",
-    `firewalls, the CNI, ${devices}, and whether ${backendsOf(service)} listen`,
+    `firewalls, policy routing, the CNI, ${devices}, and whether ${backendsOf(service)} listen`,
   );
   const test = `To test from a machine ${isRoutedOnly(entry) ? "behind the router" : "on the same network"}, ${connectInstruction(entry.address, port.port, port)}`;
   const explanation = buildExplanation(subject, [...links, unchecked], `${summary}. ${test}`);
@@ -96,7 +96,7 @@ export function nodeRemedy(entry: EntryPoint): string {
   const { address, holder, standby } = entry;
   const command = isRoutedOnly(entry) ? `drain ${holder?.node}` : `move ${address} --to ${standby?.node}`;
   const move = standby === undefined ? "" : `. To try another node, run: kubectl berth ${command}`;
-  return `check that the firewall on ${holder?.node ?? "that node"} allows forwarded traffic, and check its bridges, the CNI and NetworkPolicies${move}`;
+  return `check that the firewall on ${holder?.node ?? "that node"} allows forwarded traffic, and check its bridges, the CNI, NetworkPolicies and its route to the client (ip route get CLIENT_IP)${move}`;
 }
 
 /** Completes "run …". With BGP, the router may send a connection to any of the announcing nodes. */

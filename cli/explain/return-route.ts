@@ -57,14 +57,18 @@ export function returnRouteLinks(snapshot: Snapshot, vip: VirtualIP): readonly L
 function checkPath(path: ReturnPath): Link {
   const { ip, node, announcing, routes, defaultInterface } = path;
   if (routes.some(({ to }) => to === DEFAULT_ROUTES[ip.family]))
-    return { what: LABEL, state: "ok", lines: [`${node} has a default route on the network of ${announcing.name}`] };
+    return {
+      what: LABEL,
+      state: "ok",
+      lines: [`the routing table of ${node} has a default route on the network of ${announcing.name}`],
+    };
   if (routes.length === 0) {
     const outcome = defaultInterface === undefined ? "cannot be sent" : `leave through ${defaultInterface}`;
     const line = `${node} has no IPv${ip.family} route through ${announcing.name}, so replies to clients ${outcome}`;
     return { what: LABEL, state: "open", lines: [line], wayOut: onLinkRemedy(path) };
   }
   const networks = [...new Set(routes.map(({ to }) => to))].join(", ");
-  const lines = [`${node} replies through ${announcing.name} to clients in ${networks}`];
+  const lines = [`the routing table of ${node} has a route through ${announcing.name} to ${networks}`];
   if (defaultInterface === undefined) return { what: LABEL, state: "ok", lines };
   lines.push(`replies to other clients leave through ${defaultInterface}, unless policy routing redirects them`);
   // A route that no address of the interface implies shows that the administrator has set up the return path.

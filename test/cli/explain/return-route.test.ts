@@ -62,7 +62,7 @@ describe.each([
     const [link] = await check(address, [UPLINK, iface("eth0", SUBNETS, SUBNETS)]);
     expect(link?.state).toBe("open");
     expect(link?.lines).toEqual([
-      `n1 replies through eth0 to clients in ${subnet}`,
+      `the routing table of n1 has a route through eth0 to ${subnet}`,
       "replies to other clients leave through wan, unless policy routing redirects them",
     ]);
     expect(link?.wayOut).toMatch(/^If clients behind a router .* ip route add CLIENT_SUBNET via ROUTER dev eth0$/);
@@ -75,9 +75,17 @@ describe.each([
   });
 });
 
+test("claims only what the routing table shows, since an ip rule can override it", async () => {
+  const [link] = await check(V4, [iface("eth0", SUBNETS, ["0.0.0.0/0"])]);
+  expect(link?.lines).toEqual(["the routing table of n1 has a default route on the network of eth0"]);
+});
+
 test("a route to another node's pods is not a return route", async () => {
   const [link] = await check(V4, [UPLINK, iface("eth0", SUBNETS, ["10.0.0.0/24", "10.244.1.0/24 10.0.0.2"])]);
-  expect([link?.state, link?.lines[0]]).toEqual(["open", "n1 replies through eth0 to clients in 10.0.0.0/24"]);
+  expect([link?.state, link?.lines[0]]).toEqual([
+    "open",
+    "the routing table of n1 has a route through eth0 to 10.0.0.0/24",
+  ]);
 });
 
 test("says that the routes of an older speaker were not checked", async () => {

@@ -114,7 +114,8 @@ test.each([
 test.each(["web", "10.0.0.10"])("without a finding for %s, lists the checks and the next tests", async (subject) => {
   const n1 = { ...fields(node("n1")), status: { addresses: [{ type: "InternalIP", address: "10.0.0.1" }] } };
   const text = await explain(apiFor({ ...target(80), nodes: [n1, node("n2")] }), subject);
-  expect(text).toContain("? Connection not checked: firewalls");
+  expect(text).toContain("? Connection not checked: firewalls, policy routing");
+  expect(text).toMatch(/fails too, .* on n1 .*ip route get CLIENT_IP/);
   expect(text).toMatch(/→ No problems found in these checks: .*Endpoints.*curl http:\/\/10.0.0.10:80/);
   expect(text).toMatch(
     /refused.*targetPort 80\n.*curl http:\/\/10.0.0.1:30080.*\n.*arping.*\n.*firewall.*move 10.0.0.10 --to n2$/,
