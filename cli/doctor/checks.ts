@@ -189,10 +189,13 @@ function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly F
 
 /** Reports programs other than Berth that have written addresses into the status of Services. */
 function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironment): readonly Finding[] {
-  const overwritten = snapshot.services.filter((service) => isStatusOverwritten(snapshot, service));
+  // Disabling ServiceLB leaves its addresses in the status of Services such as Traefik's. Its DaemonSets show if it runs.
+  const overwritten = snapshot.services
+    .filter(({ ingressWriter }) => isInstalled || otherWriterRemedy(ingressWriter) !== DISABLE_SERVICELB_HINT)
+    .filter((service) => isStatusOverwritten(snapshot, service));
   return [...Map.groupBy(overwritten, (service) => service.ingressWriter)].map(([writer, services]) => {
     const names = formatList(services.map(({ meta }) => serviceKey(meta)));
-    const preInstallMessage = `"${writer}" writes the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
+    const preInstallMessage = `"${writer}" wrote the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
     return {
       isGood: false,
       /** `true` says that the status was overwritten repeatedly. Otherwise an unknown writer would get no message. */

@@ -88,9 +88,7 @@ export function checkPool(pool: Pool, nodes: readonly LinuxNode[], speakerSubnet
 
 /** The checks that `kubectl berth doctor` makes before Berth is installed. */
 export function checkCluster(cluster: Snapshot, environment: ClusterEnvironment): string[] {
-  // Disabling ServiceLB leaves its addresses in the status of Services such as Traefik's, so they prove nothing.
-  const services = cluster.services.filter(({ ingressWriter }) => !ingressWriter?.startsWith("k3s"));
-  const findings = runChecks({ ...cluster, services }, { ...environment, isInstalled: false });
+  const findings = runChecks(cluster, { ...environment, isInstalled: false });
   const problems = findings.filter(({ isGood }) => !isGood).map(({ message }) => message);
   if (problems.some((problem) => problem.includes(DISABLE_SERVICELB_HINT))) return problems;
   return [...problems, ...checkServiceLb(cluster.nodes.map(({ meta }) => meta))];

@@ -91,9 +91,15 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>, readonly string[
   ["accepts a status taken over from MetalLB", { services: [written("controller")] }, {}, []],
   [
     "reports another status writer before Berth is installed",
+    { services: [written("kube-vip")], virtualips: [] },
+    { isInstalled: false },
+    ['default/web: "kube-vip" wrote the addresses in the Service status. When you switch to Berth: set svc_enable'],
+  ],
+  [
+    "accepts the addresses that a disabled ServiceLB left behind",
     { services: [written("k3s")], virtualips: [] },
     { isInstalled: false },
-    ['default/web: "k3s" writes the addresses in the Service status. When you switch to Berth: start every k3s server'],
+    [],
   ],
   [
     "reports another status writer",
