@@ -41,11 +41,13 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
   const isAssigned = owner.type === "vip" && owner.vip.services.length > 0;
   const externalLinks = externalIpLinks(snapshot, ip, isAssigned);
   if (!isAssigned) {
-    const conclusion =
-      owner.type === "vip"
-        ? "The address is being released"
-        : "A Service can request this address with the berth.dev/ips annotation";
-    return buildExplanation(subject, [...externalLinks, ...links], conclusion);
+    const conclusions = {
+      nobody: "A Service can request this address with the berth.dev/ips annotation",
+      creating: "The address is being assigned",
+      claim: "The address is not available while a Service's status lists it",
+      vip: "The address is being released",
+    };
+    return buildExplanation(subject, [...externalLinks, ...links], conclusions[owner.type]);
   }
   const services = relatedServices(snapshot, { ip });
   const serviceLinks = services.flatMap((service) => {
@@ -116,6 +118,7 @@ function usageLink(owner: Owner, wallMs: number): Link {
       return { what: label, state: "open", lines: [`${owner.claim.key} (only in the Service status)`] };
     case "vip": {
       const { quarantine, services } = owner.vip;
+      if (quarantine === undefined && services.length === 0) return { what: label, state: "open", lines: ["<none>"] };
       if (quarantine === undefined) return { what: label, state: "ok", lines: services.map(serviceKey) };
       const remaining = formatAge(new Date(wallMs).toISOString(), Date.parse(quarantine.until));
       const remedy = `The host with MAC ${quarantine.mac} uses this address, so it is quarantined for another ${remaining}. Change that host's address`;

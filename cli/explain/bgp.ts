@@ -23,7 +23,7 @@ const DRAINED_RANK: LastResortRank = 2;
 export const ALLOCATE_ONLY = "the IPPool has spec.bgp.peers: [], so another program must announce its addresses";
 export const BGP_PEERS_UNREAD = "you need permission to list BGPPeers";
 
-/** Returns one check, or none if the address's pool has no `bgp` block. */
+/** Returns no check if the address's pool has no `bgp` block. */
 export function bgpLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {
   const { address, bgp } = vip;
   if (bgp === undefined) return [];
@@ -43,15 +43,18 @@ export function bgpLinks(snapshot: Snapshot, vip: VirtualIP): readonly Link[] {
     `${address} is announced by ${formatList(nodes) || "no node"}`,
     ...(bgp.routes === undefined ? [] : describeRoutes(snapshot, vip, announcing)),
     ...problems,
-    ...(snapshot.bgpPeers === undefined ? [`BGPPeers not checked: ${BGP_PEERS_UNREAD}`] : []),
   ];
+  const skipped = snapshot.bgpPeers === undefined ? [skippedLink("BGPPeers", BGP_PEERS_UNREAD)] : [];
   if (nodes.length > 0) {
     const [wayOut] = problems;
-    return [{ what: LABEL, lines, ...(wayOut === undefined ? { state: "ok" } : { state: "open", wayOut }) }];
+    return [
+      { what: LABEL, lines, ...(wayOut === undefined ? { state: "ok" } : { state: "open", wayOut }) },
+      ...skipped,
+    ];
   }
   const noSession = `No speaker reports a BGP session for ${address}. To check the BGPPeers, run: kubectl berth doctor`;
   const cause = connected.length > 0 ? whyNotAnnounced(snapshot, vip, reports, connected) : (problems[0] ?? noSession);
-  return [{ what: LABEL, state: "broken", lines: [...new Set([...lines, cause])], wayOut: cause }];
+  return [{ what: LABEL, state: "broken", lines: [...new Set([...lines, cause])], wayOut: cause }, ...skipped];
 }
 
 /** @param connected The established sessions that the pool selects. */

@@ -17,6 +17,10 @@ export function leaseLinks(vip: VirtualIP, wallMs: number): readonly Link[] {
   ];
   const what = "DHCP lease";
   const fault = findLeaseFault(vip);
+  if (fault === undefined && Date.parse(end) <= wallMs)
+    return [
+      { what, state: "open", lines, wayOut: "No renewal of the DHCP lease is recorded. Check the controller logs" },
+    ];
   if (fault === undefined) return [{ what, state: "ok", lines }];
   const wayOut = describePoolFault(vip.pool, fault.reason) ?? fault.message;
   return [{ what, state: "open", lines: [...lines, fault.message], wayOut }];

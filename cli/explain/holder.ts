@@ -78,11 +78,15 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
     const remedy =
       describeSilentSpeaker(snapshot, holder.node) ??
       `The speaker on ${holder.node} is not renewing its Lease. Check its pod: kubectl -n ${snapshot.namespace} get pods -o wide`;
-    return { ...link, state: "broken", lines: [remedy, ...lines] };
+    return { ...link, state: "broken", lines: [remedy, `last report: ${lines[0]}`, ...lines.slice(1)] };
   }
   // Only a warning: the rules that were already written may still carry the traffic.
   const warning = describeStaleRules(snapshot, holder.node);
   if (warning !== undefined) return { ...link, state: "open", lines: [warning, ...lines], wayOut: warning };
+  if (excluded.some(({ node }) => node === holder.node)) {
+    const wayOut = `${holder.node} holds ${vip.address}, but is no longer eligible. If this persists, check the speaker logs there`;
+    return { ...link, state: "open", lines, wayOut };
+  }
   return { ...link, state: "ok", lines };
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
-import { isProblemCondition } from "../../lib/model/conditions.ts";
+import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { asText, fields, type Json } from "../../lib/model/decode.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -96,5 +96,12 @@ function skippedBgpLinks(vip: VirtualIP): readonly Link[] {
 function reportedHolderLink(vip: VirtualIP, wallMs: number): Link {
   const problems = vip.conditions.filter(isProblemCondition).map(({ message }) => message);
   const lines = [...problems, `last report: ${describeAnnouncement(vip, wallMs)}`];
-  return { what: vip.address, state: problems.length === 0 && announcingHolder(vip) ? "open" : "broken", lines };
+  if (problems.length > 0 || !announcingHolder(vip)) return { what: vip.address, state: "broken", lines };
+  const announced = findCondition(vip.conditions, "Announced");
+  return {
+    what: vip.address,
+    state: "open",
+    lines,
+    ...(announced?.status === "Unknown" && { wayOut: announced.message }),
+  };
 }

@@ -30,7 +30,9 @@ export function buildExplanationWithTest(
   entry: EntryPoint | undefined,
 ): Explanation {
   const port = service?.ports.find(({ protocol }) => protocol === "TCP") ?? service?.ports[0];
-  const passed = new Set(links.filter(({ state }) => state === "ok").map(({ what }) => what));
+  // A label appears once for each Service and address.
+  const passed = new Set(links.map(({ what }) => what));
+  for (const { what, state } of links) if (state !== "ok") passed.delete(what);
   const summary = `No problems found in these checks: ${[...passed].join(", ")}`;
   if (
     service === undefined ||

@@ -18,11 +18,7 @@ import { formatList } from "../output/text.ts";
 import { type Link, skippedLink } from "./explanation.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
-const CILIUM_PROXY_LINK: Link = {
-  what: "Endpoints",
-  state: "ok",
-  lines: ["Cilium serves this Gateway or Ingress on every node; Berth does not check its routes"],
-};
+const CILIUM_PROXY_LINK = skippedLink("Endpoints", "Cilium serves this Gateway or Ingress itself, on every node");
 
 /** @param deadEndpoints The result of `findDeadEndpoints` for this Service, which needs cluster-wide access. */
 export function trafficLinks(

@@ -21,6 +21,7 @@ import { fields, items, type Json } from "../../lib/model/decode.ts";
 import { l2RulesJson } from "../../lib/model/selector.ts";
 import { controller, node, pool, service, slice, speaker, vip, withMetadata, withSpec } from "../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject, observe } from "./fixtures.ts";
+import { expectConsistent } from "./reports.ts";
 
 /** Outside the nodes' subnet. */
 const ADDRESS = "192.0.2.10";
@@ -180,7 +181,7 @@ describe("explain", () => {
     ["a pool that only allocates", { ...idle, ...bgpPool({ peers: [] }) }, /\? BGP +not checked: .*another program/],
   ])("reports %s", async (_, changes, expected) => {
     for (const subject of ["svc/web", ADDRESS]) {
-      const text = renderExplanation(await explainSubject(sessionFor(changes), subject), plain);
+      const text = renderExplanation(expectConsistent(await explainSubject(sessionFor(changes), subject)), plain);
       expect(text).toMatch(expected);
       expect(text).not.toMatch(LAYER2_ADVICE);
     }
@@ -203,7 +204,7 @@ describe("explain", () => {
         ? Promise.reject(new KubeError("api-refused", "forbidden", { status: 403 }))
         : session.api.get(path);
     const text = renderExplanation(await explainSubject({ ...session, api: { ...session.api, get } }, "web"), plain);
-    expect(text).toContain("BGPPeers not checked");
+    expect(text).toMatch(/\? BGPPeers +not checked/);
     expect(text).not.toContain("No BGPPeer found");
   });
 

@@ -1,9 +1,12 @@
 /** Tests that `explain` and `doctor` claim only what they have seen. */
 
 import { expect, test } from "@jest/globals";
-import { controller, speaker } from "../objects.ts";
-import { HEALTHY_CLUSTER } from "./fixtures.ts";
-import { doctor } from "./reports.ts";
+import { renderExplanation } from "../../cli/explain/render.ts";
+import { fields } from "../../lib/model/decode.ts";
+import { controller, service, slice, speaker, vip, withSpec } from "../objects.ts";
+import { LEASE_END, LEASED_CLUSTER } from "./dhcp-cluster.ts";
+import { HEALTHY_CLUSTER, type Lists } from "./fixtures.ts";
+import { doctor, explain } from "./reports.ts";
 
 test("if no Lease is renewed, the advice begins with the logs and names credentials", async () => {
   const leases = [speaker("n1", 60_000), speaker("n2", 60_000), controller(60_000)];
@@ -13,4 +16,48 @@ test("if no Lease is renewed, the advice begins with the logs and names credenti
       expect.stringMatching(/^The speakers on n1, n2 .* logs .*Unauthorized.*credentials.*restart kube-proxy/),
     ]),
   );
+});
+
+const ADDRESS = "10.0.0.10";
+const HELD = vip(ADDRESS, "web", { holder: "n1" });
+const user = (name: string, externalTrafficPolicy = "Cluster") => ({
+  namespace: "default",
+  name,
+  uid: name,
+  externalTrafficPolicy,
+});
+
+test.each<readonly [string, Lists, RegExp]>([
+  ["offer an address that a Service's status lists", { virtualips: [] }, /→ The address is not available/],
+  ["tick the users of an unused address", { virtualips: [withSpec(HELD, { services: [] })] }, /• Used by <none>/],
+  [
+    "tick a holder that is not eligible",
+    { virtualips: [withSpec(HELD, { services: [user("web", "Local")] })] },
+    /• 10.0.0.10 announced by n1.*→ n1 holds 10.0.0.10, but is no longer eligible/s,
+  ],
+  [
+    "say that a silent speaker announces",
+    { leases: [speaker("n1", 60_000), speaker("n2"), controller()] },
+    /last report: announced by n1/,
+  ],
+  [
+    "tick a DHCP lease that has ended",
+    JSON.parse(JSON.stringify(LEASED_CLUSTER).replace(LEASE_END, "2020-01-01T00:00:00Z")),
+    /• DHCP lease.*→ No renewal of the DHCP lease/s,
+  ],
+  [
+    "list a check as passed that was skipped for another Service",
+    {
+      virtualips: [withSpec(HELD, { services: [user("web"), user("gateway")] })],
+      services: ["web", "gateway"].map((name) => service(name, { ip: ADDRESS, condition: ["Assigned", ADDRESS] })),
+      endpointslices: [
+        slice("web", "n2"),
+        { ...fields(slice("gateway", "")), endpoints: [{ addresses: ["192.192.192.192"] }], ports: [{ port: 9999 }] },
+      ],
+    },
+    /\? Endpoints not checked: Cilium.*→ (?!No problems found[^\n]*Endpoints)/s,
+  ],
+])("explain does not %s", async (_, changes, pattern) => {
+  const explanation = await explain({ ...HEALTHY_CLUSTER, ...changes }, ADDRESS);
+  expect(renderExplanation(explanation, (_, text) => text).replaceAll(/ +/g, " ")).toMatch(pattern);
 });

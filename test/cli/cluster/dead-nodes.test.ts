@@ -13,6 +13,7 @@ import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { controller, node, type ServiceParts, service, slice, speaker, vip } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, noSleep, observe } from "../fixtures.ts";
+import { expectConsistent } from "../reports.ts";
 
 const ago = (ms: number): string => new Date(Date.now() - ms).toISOString();
 const gone = (reporter: string, ...nodes: readonly string[]) => ({
@@ -68,7 +69,7 @@ const explain = (situation: Situation, subject = "svc/web") =>
   explainSubject(
     { api: apiFor(situation), namespace: "default", sleep: noSleep as Session["sleep"] } as Session,
     subject,
-  );
+  ).then(expectConsistent);
 
 const SPEAKER_SILENT = expect.stringContaining("The speaker on n2 is not renewing its Lease");
 const REPORTED: Situation = { n1: gone("n1", "n2") };

@@ -9,10 +9,13 @@ import { explainService } from "../../../cli/explain/service.ts";
 import { fields } from "../../../lib/model/decode.ts";
 import { controller, node, pool, type ServiceParts, service, slice, speaker, vip } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, loadSubject } from "../fixtures.ts";
+import { expectConsistent } from "../reports.ts";
 
 async function explained(changes: Lists, text = "svc/web"): Promise<Explanation> {
   const { snapshot, subject } = await loadSubject({ ...HEALTHY_CLUSTER, ...changes }, text);
-  return "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service);
+  return expectConsistent(
+    "ip" in subject ? explainAddress(snapshot, subject.ip) : explainService(snapshot, subject.service),
+  );
 }
 
 const broken = ({ links }: Explanation): readonly string[] =>

@@ -10,6 +10,7 @@ import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { controller, node, pod, service, slice, speaker, vip } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists } from "../fixtures.ts";
+import { expectConsistent } from "../reports.ts";
 
 /** A fake API that refuses the paths that match `forbidden`, and serves `objects` by name. */
 function apiFor(changes: Lists, forbidden = /^$/, objects: JsonObject = {}): Session["api"] {
@@ -23,7 +24,7 @@ function apiFor(changes: Lists, forbidden = /^$/, objects: JsonObject = {}): Ses
 
 async function explain(api: Session["api"], subject = "web"): Promise<string> {
   const chain = await explainSubject({ api, namespace: "default" } as Session, subject);
-  return renderExplanation(chain, (_, text) => text).replaceAll(/ +/g, " ");
+  return renderExplanation(expectConsistent(chain), (_, text) => text).replaceAll(/ +/g, " ");
 }
 
 const web = (spec: object, annotations = {}): Lists => ({
@@ -163,6 +164,12 @@ describe("with access to one namespace", () => {
     const conditions = [{ type: "Announced", status: "False", reason: "NoCarrier", message: "The link is down" }];
     const api = apiFor({}, /nodes|leases/, { "10.0.0.10": vip("10.0.0.10", "web", { conditions }) });
     expect(await explain(api)).toMatch(/→ The link is down$/);
+  });
+
+  test("warns if the VirtualIP does not know whether the address is announced", async () => {
+    const conditions = [{ type: "Announced", status: "Unknown", reason: "Expired", message: "The Lease has expired" }];
+    const api = apiFor({}, /nodes|leases/, { "10.0.0.10": vip("10.0.0.10", "web", { holder: "n1", conditions }) });
+    expect(await explain(api)).toContain("→ The Lease has expired");
   });
 
   test.each([

@@ -45,6 +45,9 @@ describe("the Service of a Cilium Gateway or Ingress", () => {
     const spec = { type: "LoadBalancer", ipFamilies: ["IPv4", "IPv6"], ports: [{ name: "http", port: 80 }] };
     const service = parseServiceDetails({ metadata: { name: "gateway", namespace: "default" }, spec });
     const links = service && trafficLinks({ slices: [placeholder].flat(), containerPorts: new Map() }, service);
-    expect(links).toMatchObject([{ state: "ok" }, { state: "ok", lines: [expect.stringContaining("Cilium serves")] }]);
+    expect(links).toMatchObject([
+      { state: "ok" },
+      { isSkipped: true, lines: [expect.stringContaining("Cilium serves")] },
+    ]);
   });
 });
