@@ -16,6 +16,7 @@ import { findDhcpCauses, findLeaseFault, findLeases, formatLeaseCount } from "..
 import { findPrefixState, formatSuffixes } from "../../controller/view/ipv6-prefix.ts";
 import { mergeProblems } from "../../controller/view/problems.ts";
 import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
+import { hasActiveController } from "../../controller/view/view.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { invalidMarkScopeMessage, parseMarkScope } from "../../lib/model/dead-nodes.ts";
@@ -175,7 +176,7 @@ function checkKubeProxy({ pools }: Snapshot, { proxy }: ClusterEnvironment): Fin
   const isGood = mode !== "ipvs" || strictARP || isBgpOnly;
   const remedy =
     "kube-proxy in ipvs mode makes every node reply to ARP for every Service address. Set ipvs.strictARP to true in its ConfigMap and restart it";
-  return { isGood, message: isGood ? `kube-proxy in ${mode || "iptables"} mode` : remedy };
+  return { isGood, message: isGood ? `kube-proxy is configured for ${mode || "iptables"} mode` : remedy };
 }
 
 function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly Finding[] {
@@ -183,7 +184,7 @@ function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly F
     return [skipped("Did not check for other load balancers: you need permission to list DaemonSets")];
   const texts = daemonSets.flatMap(({ name, images, env }) => [name, ...images, ...env]);
   const found = OTHER_LOAD_BALANCERS.filter(({ pattern }) => texts.some((text) => pattern.test(text)));
-  if (found.length === 0) return [{ isGood: true, message: "No other load balancer found on the nodes" }];
+  if (found.length === 0) return [{ isGood: true, message: "No DaemonSet of another load balancer found" }];
   return found.map(({ problem }) => ({ isGood: false, message: problem }));
 }
 
@@ -207,7 +208,7 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
 function checkMarkPods(snapshot: Snapshot): readonly Finding[] {
   if (snapshot.controller?.markPods === "forbidden")
     return [{ isGood: false, message: markPodsForbiddenMessage(snapshot) }];
-  if (snapshot.controller?.markPods !== "true") return [];
+  if (snapshot.controller?.markPods !== "true" || !hasActiveController(snapshot)) return [];
   const { markScopeText = "" } = snapshot.controller;
   const scope = parseMarkScope(markScopeText);
   if (scope === undefined)
@@ -277,7 +278,7 @@ function checkPools(snapshot: Snapshot, addresses: readonly AddressRow[]): reado
     const ranges = (usesDhcp ? ([6] as const) : ([4, 6] as const))
       .flatMap((family) => runs(owned[family]).map((range) => ({ family, ...range })))
       .filter(({ family, first }) => !(isPrefixMissing && isInPrefix(dynamic, { family, value: first })));
-    if ((isPrefixMissing || usesDhcp) && ranges.length === 0) return [];
+    if (ranges.length === 0) return [];
     const withoutInterface = ranges.filter(({ family, first, last }) =>
       [first, last].some(
         (value) => interfacesForAddress(nodeInterfaces, l2.interfaces, { family, value }).length === 0,

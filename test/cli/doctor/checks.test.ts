@@ -6,6 +6,7 @@ import { type ClusterEnvironment, dataPlaneHints, runChecks } from "../../../cli
 import { readClusterEnvironment } from "../../../cli/doctor/read.ts";
 import { renderFindings } from "../../../cli/doctor/render.ts";
 import { KubeError } from "../../../lib/kube/errors.ts";
+import { MARK_PODS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
 import { controller, node, pool, service, speaker, vip } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, observe } from "../fixtures.ts";
@@ -230,4 +231,27 @@ test.each<readonly [string, Lists, Partial<ClusterEnvironment>]>([
 test("does not assume kube-proxy's mode if its ConfigMap has another layout", async () => {
   const api = { ...fakeApiFor({}), get: async () => ({ data: { "config.yaml": "mode: ipvs" } }) };
   expect((await readClusterEnvironment(api)).proxy).toBeUndefined();
+});
+
+const marking = (agoMs: number): Json => {
+  const lease = fields(controller(agoMs));
+  return { ...lease, metadata: { ...fields(lease["metadata"]), annotations: { [MARK_PODS_ANNOTATION]: "true" } } };
+};
+
+test.each<readonly [string, Lists, RegExp]>([
+  [
+    "the absence of a load balancer that writes a status",
+    { services: [written("cilium", "10.0.0.1")] },
+    /No other load/,
+  ],
+  ["a kube-proxy of which it has seen only the ConfigMap", {}, /^kube-proxy in/],
+  [
+    "the ranges of a pool that owns none",
+    { ippools: ["a", "b"].map((name) => pool(name, ["10.0.0.8/30"])) },
+    /IPPool b/,
+  ],
+  ["the setting of a controller that has stopped", { leases: [marking(60_000)] }, /markPodsNotReady/],
+])("does not tick %s", async (_, lists, pattern) => {
+  const findings = runChecks(await observe(fakeApiFor({ ...HEALTHY_CLUSTER, ...lists })), ENVIRONMENT);
+  expect(findings).not.toContainEqual({ isGood: true, message: expect.stringMatching(pattern) });
 });
