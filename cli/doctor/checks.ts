@@ -5,11 +5,7 @@
 
 import { isInPrefix } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { runs } from "../../controller/ipam/pools/interval-set.ts";
-import {
-  DISABLE_SERVICELB_HINT,
-  otherWriterMessage,
-  otherWriterRemedy,
-} from "../../controller/ipam/rules/other-writers.ts";
+import { DISABLE_SERVICELB_HINT, otherWriterRemedy } from "../../controller/ipam/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
 import { findDhcpCauses, findLeaseFault, findLeases, formatLeaseCount } from "../../controller/view/dhcp.ts";
@@ -20,12 +16,12 @@ import { hasActiveController } from "../../controller/view/view.ts";
 import { formatRange } from "../../lib/address/range.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { invalidMarkScopeMessage, parseMarkScope } from "../../lib/model/dead-nodes.ts";
-import { serviceKey } from "../../lib/model/service.ts";
+import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { interfacesForAddress } from "../../speaker/layer2/candidates/interfaces.ts";
 import { isStatusOverwritten, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
 import { USE_BGP_INSTEAD } from "../explain/holder.ts";
 import { returnRouteLinks } from "../explain/return-route.ts";
-import { currentWarnings } from "../explain/service.ts";
+import { currentWarnings, describeOtherWriter } from "../explain/service.ts";
 import { adviseOnSubnet } from "../explain/wrong-subnet.ts";
 import { formatList } from "../output/text.ts";
 import { checkBgpPeers, checkBgpPools } from "./bgp.ts";
@@ -194,15 +190,13 @@ function checkStatusWriters(snapshot: Snapshot, { isInstalled }: ClusterEnvironm
   const overwritten = snapshot.services
     .filter(({ ingressWriter }) => isInstalled || otherWriterRemedy(ingressWriter) !== DISABLE_SERVICELB_HINT)
     .filter((service) => isStatusOverwritten(snapshot, service));
-  return [...Map.groupBy(overwritten, (service) => service.ingressWriter)].map(([writer, services]) => {
-    const names = formatList(services.map(({ meta }) => serviceKey(meta)));
-    const preInstallMessage = `"${writer}" wrote the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(writer)}`;
-    return {
-      isGood: false,
-      /** `true` says that the status was overwritten repeatedly. Otherwise an unknown writer would get no message. */
-      message: `${names}: ${isInstalled ? otherWriterMessage(writer, true) : preInstallMessage}`,
-    };
-  });
+  const describe = (service: Service): string =>
+    isInstalled
+      ? describeOtherWriter(snapshot, service)
+      : `"${service.ingressWriter}" wrote the addresses in the Service status. When you switch to Berth: ${otherWriterRemedy(service.ingressWriter)}`;
+  return [...Map.groupBy(overwritten, describe)].map(([text, services]) =>
+    failure(`${formatList(services.map(({ meta }) => serviceKey(meta)))}: ${text}`),
+  );
 }
 
 function checkMarkPods(snapshot: Snapshot): readonly Finding[] {

@@ -59,7 +59,7 @@ export function announcementLinks(snapshot: Snapshot, vip: VirtualIP): readonly 
 export function serviceWarningLinks(snapshot: Snapshot, service: Service): readonly Link[] {
   return [
     ...currentWarnings(snapshot, service).map((message) => warningLink("Warning", message)),
-    ...(isStatusOverwritten(snapshot, service) ? [statusLink(service)] : []),
+    ...(isStatusOverwritten(snapshot, service) ? [statusLink(snapshot, service)] : []),
   ];
 }
 
@@ -147,10 +147,15 @@ function sharingLinks({ context }: Snapshot, vips: readonly VirtualIP[]): readon
 }
 
 /** Reports that another program overwrote the addresses in the Service's status. */
-function statusLink({ ingress, ingressWriter }: Service): Link {
+function statusLink(snapshot: Snapshot, service: Service): Link {
+  const { ingress, ingressWriter } = service;
   const addresses = ingress.map(({ ip, hostname }) => ip || hostname);
   const change = addresses.length === 0 ? "cleared the addresses" : `set the address to ${formatList(addresses)}`;
   const line = `"${ingressWriter}" ${change}`;
-  // `true` says that the status was overwritten repeatedly. Otherwise an unknown program would get no remedy.
-  return { what: "Status", state: "broken", lines: [line], wayOut: otherWriterMessage(ingressWriter, true) ?? line };
+  return { what: "Status", state: "broken", lines: [line], wayOut: describeOtherWriter(snapshot, service) };
+}
+
+export function describeOtherWriter({ context }: Snapshot, { meta, ingressWriter }: Service): string {
+  // `true` says that the status was overwritten repeatedly. Otherwise an unknown program would get no message.
+  return otherWriterMessage(ingressWriter, true, vipsOfService(context.allocations, serviceKey(meta)).length > 0) ?? "";
 }

@@ -61,3 +61,11 @@ test.each<readonly [string, Lists, RegExp]>([
   const explanation = await explain({ ...HEALTHY_CLUSTER, ...changes }, ADDRESS);
   expect(renderExplanation(explanation, (_, text) => text).replaceAll(/ +/g, " ")).toMatch(pattern);
 });
+
+test("explain and doctor say that Berth clears the status of a Service without an address", async () => {
+  const services = [service("web", { ip: "10.9.9.9", writer: "kube-vip", condition: ["NoPool", "No IPPool found"] })];
+  const lists = { ...HEALTHY_CLUSTER, services, virtualips: [] };
+  const advice = expect.stringMatching(/Berth clears them.*loadBalancerClass/);
+  expect(await doctor(lists)).toContainEqual(advice);
+  expect((await explain(lists, "web")).links).toContainEqual(expect.objectContaining({ wayOut: advice }));
+});
