@@ -167,6 +167,8 @@ export class App {
         this.#watches.retryNow();
         for (const informer of this.#markPods.informers) informer.retryNow();
         this.#startOrStopLeaseWatch();
+        // If etcd is full, for example, the speakers' renewals are refused too.
+        if (event.isRefusal) this.#controller.onApiFailure();
         return;
       // The leader election retries by itself.
       case "api-unresponsive":

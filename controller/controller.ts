@@ -25,6 +25,7 @@ import type { LeaseSummary } from "./leases/summary.ts";
 import type { LeaseTracker } from "./leases/tracker.ts";
 import { PoolStatusReconciler } from "./pool-status/reconciler.ts";
 import { ServiceReconciler } from "./services/reconciler.ts";
+import { DeadHolders } from "./vips/dead-holders.ts";
 import { VipReconciler } from "./vips/reconciler.ts";
 import type { WatchEvent } from "./watches.ts";
 
@@ -53,6 +54,7 @@ export class Controller {
   readonly #reminders: ReminderSender;
   readonly #services: ServiceReconciler;
   readonly #vips: VipReconciler;
+  readonly #deadHolders: DeadHolders;
   readonly #poolStatus: PoolStatusReconciler;
   readonly #bgp: BgpReconciler;
   readonly #dhcp: DhcpReconciler;
@@ -71,6 +73,7 @@ export class Controller {
     this.#reminders = new ReminderSender(this.#cluster, reconcilerDeps);
     this.#services = new ServiceReconciler(this.#cluster, this.#reminders, reconcilerDeps);
     this.#vips = new VipReconciler(this.#cluster, reconcilerDeps);
+    this.#deadHolders = new DeadHolders(reconcilerDeps);
     this.#poolStatus = new PoolStatusReconciler(reconcilerDeps);
     this.#bgp = new BgpReconciler(reconcilerDeps);
     this.#dhcp = new DhcpReconciler(this.#cluster, reconcilerDeps);
@@ -94,6 +97,7 @@ export class Controller {
     this.#cluster.load();
     this.#services.loadLeaseNeeds(this.#deps.services.list());
     this.#dhcp.begin();
+    this.#deadHolders.load();
   }
 
   /**
@@ -108,6 +112,7 @@ export class Controller {
     this.#poolStatus.clear();
     this.#bgp.clear();
     this.#dhcp.clear();
+    this.#deadHolders.clear();
   }
 
   onWatchEvent({ resource, key, isRenewal = false }: WatchEvent): void {
@@ -120,6 +125,7 @@ export class Controller {
         this.#bgp.onVip(key);
         this.#cluster.onVip(key);
         this.#dhcp.onVip(key);
+        this.#deadHolders.onVip(key);
         return;
       case "ippools":
         this.#onPool(key);
@@ -148,6 +154,7 @@ export class Controller {
 
   onApiFailure(): void {
     this.#bgp.onApiFailure();
+    this.#deadHolders.onApiFailure();
   }
 
   /** etcd was restored from a backup, so this process's own writes may have been lost. */
@@ -196,6 +203,8 @@ export class Controller {
       case "vip":
         this.#reminders.updateVip(key.name);
         return this.#vips.reconcile(key.name);
+      case "dead-holders":
+        return this.#deadHolders.reconcile();
       case "pool":
         return this.#poolStatus.reconcile(key.name, this.#cluster.planContext());
       case "dhcp-list":

@@ -21,6 +21,11 @@ export const eventsDropped = counter(
   "Kubernetes Events dropped by deduplication or rate limit",
 );
 export const addressesInUse = gauge("berth_addresses_in_use", "VirtualIPs, including those being deleted", ["family"]);
+export const layer2AddressesUnannounced = gauge(
+  "berth_layer2_addresses_unannounced",
+  "Assigned layer 2 addresses whose Announced condition is False or Unknown, by status. Excludes the reason NoEndpoint",
+  ["status"],
+);
 export const pendingServices = gauge(
   "berth_services_waiting",
   "Services that have no address, or lack an address that they request",

@@ -7,6 +7,8 @@ export type QueueKey =
   | { readonly type: "retry-next-pending" }
   /** The pools or a namespace's labels changed, which can affect every pending Service. */
   | { readonly type: "retry-all-pending" }
+  /** Correct the Announced condition of the addresses whose holders have died. */
+  | { readonly type: "dead-holders" }
   /** The list of DHCP leases may have changed. */
   | { readonly type: "dhcp-list" }
   /** Find the objects that changed BGP reports affect. */

@@ -16,8 +16,8 @@ import { describeUnknownAnnotations } from "../ipam/rules/unknown-annotations.ts
 import { REMINDER_INTERVAL_MS, type Reminder } from "./reminders.ts";
 
 /**
- * The speaker emits an event when an address stops being announced. The controller repeats that event after 58 minutes,
- * shortly before it expires.
+ * The writer of the condition emits an event when an address stops being announced. The controller repeats that event
+ * after 58 minutes, shortly before it expires.
  */
 const SPEAKER_EVENT_REPEAT_MS = 3_480_000;
 /**
@@ -93,8 +93,8 @@ export function addressReminders(context: PlanContext, nowMs: number): ReadonlyM
 }
 
 /**
- * The reminder that every address gets while no speaker is running. Nothing updates the VirtualIP's conditions then, so
- * they may be wrong.
+ * The reminder that every address gets while no speaker is running. It replaces those from the VirtualIP's
+ * conditions, which may be out of date.
  */
 export function noSpeakerReminder({ address }: VirtualIP, namespace: string, nowMs: number): Reminder {
   const message = `${address} might not be announced: no speaker is running, or none can reach the API server. Check: kubectl -n ${namespace} describe daemonset,pods`;

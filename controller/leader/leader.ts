@@ -106,7 +106,7 @@ export type LeaderEvent =
   | { readonly type: "leading" }
   | { readonly type: "not-leading"; readonly reason: LeaderLoss }
   /** The API server served or refused a Lease request. */
-  | { readonly type: "api-responded" }
+  | { readonly type: "api-responded"; readonly isRefusal?: true }
   /** A Lease request got no response. At the first of an outage, the loop closes all API connections. */
   | { readonly type: "api-unresponsive" }
   /** The API server cannot serve a Lease request now. */
@@ -267,7 +267,7 @@ function stepDownIfReplaced(state: LeaderState, lease: LeaderLease): Transition 
 }
 
 function onRefused(state: LeaderState, retryAfterMs: number | undefined, now: number): LeaderStep {
-  const effects: LeaderEffect[] = [{ type: "api-responded" }];
+  const effects: LeaderEffect[] = [{ type: "api-responded", isRefusal: true }];
   const base: LeaderState = { ...state, inFlight: undefined, mustRead: true };
   // The Lease is no longer ours, so there is nothing to release.
   if (state.inFlight?.call.type === "release") return finish(base, effects);

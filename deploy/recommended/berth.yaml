@@ -1458,7 +1458,7 @@ spec:
               description: >-
                 Observed state of the address. The speakers write the holder and the Announced, Conflict and Unreachable
                 conditions. The controller writes bgp, dhcp, the InPool and Leased conditions, and Announced if the address
-                uses only BGP.
+                uses only BGP or its holder has died.
               properties:
                 dhcp:
                   type: object

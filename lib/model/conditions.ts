@@ -40,9 +40,24 @@ export function findCondition(conditions: readonly Condition[], type: string): C
   return conditions.find((condition) => condition.type === type);
 }
 
+const DEAD_HOLDER_REASONS = [
+  "NoHolder",
+  "HolderDeleted",
+  "HolderStopped",
+  "HolderUnreachable",
+  "HolderLeaseExpired",
+] as const;
+/** The reasons with which the controller replaces `Announced=True` for a holder that cannot do so itself. */
+export type DeadHolderReason = (typeof DEAD_HOLDER_REASONS)[number];
+
+export function isDeadHolderReason(reason: string | undefined): boolean {
+  return DEAD_HOLDER_REASONS.some((one) => one === reason);
+}
+
 /**
  * Whether a condition of a VirtualIP reports a problem that keeps clients from the address, and so deserves an event:
  * - `Announced=False`: no node replies to ARP or NDP for the address.
+ * - `Announced=Unknown` because the holder's Lease has expired: perhaps no node replies.
  * - `Conflict=True`: another host replies for it.
  * - `Unreachable=True`: it is announced, but a node's kernel drops or diverts client traffic.
  *
@@ -50,7 +65,7 @@ export function findCondition(conditions: readonly Condition[], type: string): C
  * `Conflict` counts, so that there is one event.
  */
 export function isProblemCondition({ type, status, reason }: Pick<Condition, "type" | "status" | "reason">): boolean {
-  if (type === "Announced") return status === "False" && reason !== "AddressInUse";
+  if (type === "Announced") return (status === "False" && reason !== "AddressInUse") || isDeadHolderReason(reason);
   return (type === "Conflict" || type === "Unreachable") && status === "True";
 }
 

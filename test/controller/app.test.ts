@@ -3,6 +3,7 @@ import { expect, test } from "@jest/globals";
 import { App } from "../../controller/app.ts";
 import { createWatches } from "../../controller/watches.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
+import { KubeError } from "../../lib/kube/errors.ts";
 import { MARK_PODS_CONFIG_MAP } from "../../lib/model/dead-nodes.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
 import { type Logger, silentLogger } from "../../lib/runtime/log.ts";
@@ -27,14 +28,19 @@ class Cluster {
   /** Responds to a list of the speakers' Leases. */
   listLeases = async (): Promise<readonly Json[]> => [speakerLease(1)];
   pools: readonly Json[] = [];
+  vips: readonly Json[] = [];
+  refusesWrites = false;
   /** The paths of all requests. */
   readonly paths: string[] = [];
   readonly api: KubeApi = {
     ...clientOf(async (verb, path, body, patch) => {
       this.paths.push(path);
+      if (this.refusesWrites && verb === "patch") throw new KubeError("api-refused", "database space exceeded");
+      if (path.endsWith("/virtualips")) return { metadata: { resourceVersion: "1" }, items: this.vips };
       if (path === LEADER) return this.store.call({ verb, path, body, patch });
       if (path.endsWith("/selfsubjectaccessreviews")) return { status: { allowed: true } };
       if (path === "/api/v1/nodes/n2") return { metadata: { name: "n2" } };
+      if (path === `${LEASES}/berth-speaker-n1` && verb === "get") return speakerLease(1);
       if (path === `${LEASES}/berth-speaker-n2` && verb === "get") return speakerLease(1, "n2");
       if (path.endsWith("/ippools")) return { metadata: { resourceVersion: "1" }, items: this.pools };
       return { metadata: { resourceVersion: "1" }, items: path === LEASES ? await this.listLeases() : [] };
@@ -159,6 +165,28 @@ test("a new leader lets no speaker leave the layer 2 group because its watch has
   expect([hasWorked(), annotated()]).toEqual([true, new Set()]);
   await cluster.time.advance(15_000);
   expect(annotated()).toEqual(new Set([`${LEASES}/berth-speaker-n2`]));
+});
+
+test("after the API server has refused writes, a new leader gives a holder time to renew its Lease", async () => {
+  const cluster = new Cluster();
+  const announced = { type: "Announced", status: "True", reason: "Announced", message: "" };
+  cluster.vips = [
+    {
+      metadata: { name: "10.0.0.1", uid: "v", resourceVersion: "1" },
+      spec: { address: "10.0.0.1", pool: "lan", services: [{ namespace: "default", name: "web", uid: "s" }] },
+      status: { holder: { node: "n1", epoch: 1 }, conditions: [announced] },
+    },
+  ];
+  // Only the correction of the condition reads the holder's Lease.
+  const hasCheckedHolder = () => cluster.paths.includes(`${LEASES}/berth-speaker-n1`);
+  cluster.refusesWrites = true;
+  const { hasWorked } = cluster.start();
+  await cluster.time.advance(60_000);
+  cluster.refusesWrites = false;
+  await cluster.time.advance(9_000);
+  expect([hasWorked(), hasCheckedHolder()]).toEqual([true, false]);
+  await cluster.time.advance(6_000);
+  expect(hasCheckedHolder()).toBe(true);
 });
 
 test("a standby watches the Leases while markPodsNotReady is on, and checks nodes only once it has them", async () => {

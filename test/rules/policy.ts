@@ -107,7 +107,7 @@ export const shells: readonly string[] = [
   "controller/events/sender.ts",
   "controller/leases/read-lease.ts",
   "controller/services/executor.ts",
-  "controller/vips/holder-checker.ts",
+  "controller/vips/{dead-holders,holder-checker}.ts",
   "controller/leader/leader-loop.ts",
   "controller/web-ui/{browser,server}.ts",
   "speaker/{bgp,dhcp,ipv6-prefixes,layer2,nftables}/io/**",
