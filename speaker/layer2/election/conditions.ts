@@ -2,7 +2,12 @@
  * Computes the VirtualIP conditions `Announced`, `Conflict` and `Unreachable`, and writes them only when they change.
  */
 
-import { type DesiredCondition, findCondition, isConditionUpToDate } from "../../../lib/model/conditions.ts";
+import {
+  type DesiredCondition,
+  findCondition,
+  isConditionUpToDate,
+  isDeadHolderReason,
+} from "../../../lib/model/conditions.ts";
 import { formatForeignHost, formatUnreachable } from "../../../lib/model/messages.ts";
 import { reversePathDropMessage } from "../../host/reverse-path.ts";
 import type { ExcludedNode } from "../candidates/order.ts";
@@ -32,7 +37,10 @@ export function updateConditions(context: ElectionContext): void {
       if (posted !== undefined) stillTracked.push(posted);
       continue;
     }
-    if (posted !== undefined && !isDueElseWake(context, posted.atMs + TIMES.conditionRewriteMs)) {
+    // The controller does not fight back: it writes only while this node's Lease is expired.
+    const isFromController = isDeadHolderReason(findCondition(context.state.conditions, condition.type)?.reason);
+    const rewriteMs = isFromController ? TIMES.apiRetryMaxMs : TIMES.conditionRewriteMs;
+    if (posted !== undefined && !isDueElseWake(context, posted.atMs + rewriteMs)) {
       stillTracked.push(posted);
       continue;
     }
