@@ -19,6 +19,7 @@ export const ns = "bench-failover";
 export const VICTIM = "n3";
 const others = ["n1", "n2"] as const;
 const MARKS_POOL = `${ns}-marks`;
+const PINNED_POOL = `${ns}-pinned`;
 const ATTEMPTS_MAX = 5;
 /** Keeps backend shutdown and CPU starvation from affecting the measurement of the path to the address. */
 const backendOptions = { lingerS: LINGER_S, cpu: "250m" };
@@ -59,6 +60,8 @@ export class MatrixFixture {
   #addresses: Readonly<Record<string, string>> = {};
   #clients: Readonly<Record<string, Clients>> = {};
   #hasRun = false;
+  /** The addresses that only the victim can hold. They have no clients, and serve to check the status. */
+  pinnedAddresses: readonly string[] = [];
 
   constructor(berth: Berth) {
     this.berth = berth;
@@ -73,6 +76,15 @@ export class MatrixFixture {
       // With policy Cluster no backend runs on the holder, so that only the path to the address is measured.
       backend("cluster", others, ns, backendOptions),
       backend("local", [...others, VICTIM], ns, backendOptions),
+      pool(PINNED_POOL, ["10.99.0.242/32", "fd99::242/128"], { autoAssign: false, l2: onlyOn(VICTIM) }),
+      ...(["IPv4", "IPv6"] as const).map((family) =>
+        service(`pinned-${family.toLowerCase()}`, {
+          namespace: ns,
+          annotations: { "berth.dev/pool": PINNED_POOL },
+          ipFamilies: [family],
+          app: "cluster",
+        }),
+      ),
       ...SERVICES.map((name) => {
         const [family, policy] = name.split("-");
         const ipFamilies = [family === "v4" ? "IPv4" : "IPv6"] as const;
@@ -90,6 +102,7 @@ export class MatrixFixture {
     await Promise.all([berth.rollout("cluster", ns), berth.rollout("local", ns)]);
     const entries = await Promise.all(SERVICES.map(async (name) => [name, await berth.address(name, ns)] as const));
     this.#addresses = Object.fromEntries(entries);
+    this.pinnedAddresses = await Promise.all(["pinned-ipv4", "pinned-ipv6"].map((name) => berth.address(name, ns)));
   }
 
   /**
@@ -119,7 +132,7 @@ export class MatrixFixture {
 
   async clear(): Promise<void> {
     await this.berth.deleteNamespace(ns);
-    await this.berth.kubectl("delete", "ippool", ns, MARKS_POOL, "--ignore-not-found");
+    await this.berth.kubectl("delete", "ippool", ns, MARKS_POOL, PINNED_POOL, "--ignore-not-found");
   }
 
   #pool(node: string | undefined): object {
@@ -147,7 +160,8 @@ export class MatrixFixture {
     this.#hasRun = true;
     for (let attempt = 1; ; attempt += 1) {
       await berth.apply(this.#pool(VICTIM));
-      await Promise.all(this.addresses.map((address) => berth.holder(address, (node) => node === VICTIM, 90_000)));
+      const all = [...this.addresses, ...this.pinnedAddresses];
+      await Promise.all(all.map((address) => berth.holder(address, (node) => node === VICTIM, 90_000)));
       await berth.apply(this.#pool(undefined));
       // The other nodes must have seen that they are eligible, and their detectors must have had a reply from the
       // victim for each address. A node that was seen announcing is also trusted for five seconds, which would delay a

@@ -91,3 +91,7 @@ test("a violation says when and how connections failed", () => {
     'v4-local from 90 ms on, {"timeout":2}',
   ]);
 });
+
+test("a wrong status violates the guarantees of every row", () => {
+  expect(violatedGuarantees({ within: {} }, { ...run, wrongStatuses: ["wrong"] })).toEqual(["wrong"]);
+});

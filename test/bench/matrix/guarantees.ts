@@ -91,6 +91,6 @@ export function violatedGuarantees(guarantees: Guarantees, result: RunResult): r
   const moves = movedWrongly(result, guarantees.moved)
     ? [`moved: ${result.moved.join(", ") || "none"}, expected: ${guarantees.moved}`]
     : [];
-  const broken = [...moves, ...ranges, ...(result.wrongMarks ?? [])];
+  const broken = [...moves, ...ranges, ...(result.wrongStatuses ?? []), ...(result.wrongMarks ?? [])];
   return broken.length > 0 && details !== "" ? [...broken, details] : broken;
 }

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MARK_PODS } from "../../e2e/berth.ts";
+import { findWrongStatuses } from "./announced.ts";
 import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
 import { PodWatch, reviewMarks } from "./marks.ts";
@@ -21,6 +22,8 @@ export interface RunResult {
   readonly moved: readonly ServiceName[];
   /** The row's measurements besides those of its clients. */
   readonly observations: Observations;
+  /** A message for each address whose Announced condition disagrees with the network, before the fault is undone. */
+  readonly wrongStatuses?: readonly string[];
   /** With markPodsNotReady, a message for each pod that should not have been marked. */
   readonly wrongMarks?: readonly string[];
 }
@@ -56,7 +59,14 @@ async function measureFault(fixture: MatrixFixture, row: Row): Promise<RunResult
     await fixture.waitForConnections(20);
     const byService = await fixture.finish(faultMs);
     const verdicts = Math.max(0, (await fixture.verdicts()) - before);
-    return { byService, verdicts, observations, moved: SERVICES.filter((_, index) => holders[index] !== VICTIM) };
+    const wrongStatuses = await findWrongStatuses(fixture.berth, [...fixture.addresses, ...fixture.pinnedAddresses]);
+    return {
+      byService,
+      verdicts,
+      observations,
+      wrongStatuses,
+      moved: SERVICES.filter((_, index) => holders[index] !== VICTIM),
+    };
   } finally {
     await undo?.();
     await fixture.berth.lab.heal();
