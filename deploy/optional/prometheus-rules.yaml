@@ -52,6 +52,15 @@ spec:
             summary: "DHCP leases of IPPool {{ $labels.pool }} are not being renewed"
             description: "{{ $value }} DHCP leases of IPPool {{ $labels.pool }} are not being renewed. Services keep their addresses, but once a lease has expired, the server may give its address to another host. Run `kubectl berth status` for the reason."
             runbook: docs/troubleshooting.md#a-dhcp-lease-is-not-renewed
+        # With Unknown, the holder may have lost only the API server, but then it no longer follows its Service's pods.
+        - alert: BerthAddressUnannounced
+          expr: berth_layer2_addresses_unannounced > 0
+          for: 2m
+          labels: { severity: critical }
+          annotations:
+            summary: "A Service's IP address has Announced={{ $labels.status }}"
+            description: "{{ $value }} layer 2 addresses have Announced={{ $labels.status }}. False means that no node announces them. Unknown means that their holder is down or has lost the API server. Run `kubectl get virtualips` for the reason."
+            runbook: docs/troubleshooting.md#the-address-is-not-announced
         - alert: BerthAddressConflict
           expr: berth_speaker_addresses_contested > 0
           for: 1m

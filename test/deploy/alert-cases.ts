@@ -58,6 +58,8 @@ const pools: Metrics = {
   'berth_pool_addresses{instance="c1", pool="default", family="IPv6"}': calm,
   'berth_pool_addresses_in_use{instance="c1", pool="default", family="IPv6"}': calm,
   'berth_addresses_quarantined{instance="c1", pool="default"}': calm,
+  // A holder lost the API server for a minute.
+  'berth_layer2_addresses_unannounced{instance="c1", status="Unknown"}': "0x73 1x1 0x15",
   // The router was down for eight minutes.
   'berth_pool_ipv6_prefix_advertised{instance="c1", pool="default"}': "1x70 0x7 1x11",
   'berth_pool_dhcp_leases{instance="c1", pool="default", state="leased"}': "3x70 0x7 3x11",
@@ -108,6 +110,11 @@ export const alertCases: readonly AlertCase[] = [
       'berth_pool_dhcp_leases{instance="c1", pool="default", state="unrenewed"}': "0x30 1x5 0x54",
       'berth_pool_dhcp_leases{instance="c1", pool="default", state="unleased"}': "0x36 1x53",
     },
+  },
+  {
+    alert: "BerthAddressUnannounced",
+    labels: { instance: "c1", status: "False" },
+    metrics: { 'berth_layer2_addresses_unannounced{instance="c1", status="False"}': rises },
   },
   {
     alert: "BerthAddressConflict",

@@ -65,6 +65,11 @@ describe("the alerts", () => {
       'ALERTS{alertname="BerthBGPSessionDown", alertstate="firing", severity="warning", peer="rack"}',
     ]));
 
+  test("an address whose holder's Lease has expired counts as unannounced", () =>
+    expectFiring({ 'berth_layer2_addresses_unannounced{instance="c1", status="Unknown"}': "0x30 1x60" }, [
+      'ALERTS{alertname="BerthAddressUnannounced", alertstate="firing", severity="critical", instance="c1", status="Unknown"}',
+    ]));
+
   test("each has a test case", () => {
     expect(alertCases.map(({ alert }) => alert)).toEqual(alerts.map(({ alert }) => alert));
   });
