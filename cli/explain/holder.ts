@@ -60,6 +60,8 @@ export function checkHolder(snapshot: Snapshot, vip: VirtualIP): Link {
   // The Announced condition has a less specific form of the same advice.
   const problems = vip.conditions
     .filter((condition) => isProblemCondition(condition) && !(wrongSubnet && condition.type === "Announced"))
+    // The check of the holder's Lease below has a more specific remedy.
+    .filter((condition) => condition.status !== "Unknown")
     .map((condition) => condition.message);
   if (problems.length > 0 || (holder === undefined && standby.length === 0)) {
     const remedyByReason = remediesIn(snapshot);

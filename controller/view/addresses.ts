@@ -81,7 +81,10 @@ function diagnoseLayer2(vip: VirtualIP, { context }: ClusterView, causes: Cluste
   const messages = problemsReportedBySpeakers(vip, context).flatMap(({ reason, message }) =>
     reason === "NoSpeaker" && causes.noSpeaker.length > 0 ? causes.noSpeaker : message,
   );
-  return { status: fault.reason, problems: messages.map((message) => addressProblem(vip, message)) };
+  return {
+    status: fault.status === "Unknown" ? "Unknown" : fault.reason,
+    problems: messages.map((message) => addressProblem(vip, message)),
+  };
 }
 
 function diagnoseMissingRoute(vip: VirtualIP, causes: ClusterCauses): Diagnosis {

@@ -118,6 +118,20 @@ describe("explain for a Service", () => {
       "kube-proxy's rules are probably missing",
     ],
     [
+      "still names them once the controller has set Announced to Unknown",
+      {
+        leases: [speaker("n1", 300_000), speaker("n2"), controller()],
+        virtualips: [
+          vip("10.0.0.10", "web", {
+            holder: "n1",
+            conditions: [{ type: "Announced", status: "Unknown", reason: "HolderLeaseExpired", message: "expired" }],
+          }),
+        ],
+      },
+      ["10.0.0.10"],
+      "kube-proxy's rules are probably missing",
+    ],
+    [
       "does not if that Node is not Ready",
       {
         leases: [speaker("n1", 300_000), speaker("n2"), controller()],

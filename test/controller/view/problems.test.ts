@@ -168,6 +168,12 @@ describe("the row of an address", () => {
     expect(addresses).toMatchObject([{ node: "n1", status: "Unknown" }]);
   });
 
+  test("keeps the status Unknown once the controller has set the condition to Unknown", async () => {
+    const expired = { type: "Announced", status: "Unknown", reason: "HolderLeaseExpired", message: "expired" };
+    const { addresses } = await statusOf({ virtualips: [held(expired)], leases: [speaker("n2"), controller()] });
+    expect(addresses).toMatchObject([{ node: "n1", status: "Unknown" }]);
+  });
+
   test("keeps the holder and the last move in JSON, and shows the last move only with -o wide", async () => {
     const status = await statusOf({ virtualips: [held(notAnnounced("NoEndpoint", "no endpoint"))] });
     expect(status.addresses).toMatchObject([{ node: "n1", reason: "first-holder" }]);
