@@ -9,7 +9,7 @@ import type { Cache } from "../../lib/kube/informer.ts";
 import { DONE, type Outcome } from "../../lib/kube/reconcile-loop.ts";
 import { includesIp } from "../../lib/model/bgp/address-set.ts";
 import type { PeerWithStatus, ResetTurn } from "../../lib/model/bgp/peer.ts";
-import { announcementMode, usesBgp } from "../../lib/model/bgp/rules.ts";
+import { announcementMode, usesBgp, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { API_VERSION, type ObjectMeta } from "../../lib/model/meta.ts";
 import { nodeOfLeaseKey } from "../../lib/model/speaker-lease.ts";
@@ -19,7 +19,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import type { QueueKey } from "../cluster/queue-key.ts";
 import { patchStatus } from "../cluster/writes.ts";
 import type { Warning } from "../events/warning.ts";
-import { ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
+import { holderOf, ipOfVipName, isBeingReleased } from "../ipam/allocation/vips.ts";
 import { hasUnseenRenewal } from "../leases/read-lease.ts";
 import type { LeaseSummary } from "../leases/summary.ts";
 import type { LeaseTracker } from "../leases/tracker.ts";
@@ -185,9 +185,10 @@ export class BgpReconciler {
     enqueue({ type: "bgp-expiry" });
     const changed = reports.takeChangedAddresses();
     for (const [name, ip] of this.#addresses) {
-      const isAffected = shared !== last?.shared || (ip !== undefined && includesIp(changed, ip));
-      const vip = isAffected ? vips.get(name) : undefined;
+      const vip = vips.get(name);
       if (vip === undefined) continue;
+      const mayHaveLostHolder = speakers !== last?.speakers && !usesLayer2(vip) && holderOf(vip) !== undefined;
+      if (shared === last?.shared && !mayHaveLostHolder && !(ip !== undefined && includesIp(changed, ip))) continue;
       if (isBeingReleased(vip) && !this.isRouted(vip)) enqueue({ type: "vip", name });
       else if (planVipStatus(vip, peers, reports, clock.wallMs()) !== undefined) enqueue({ type: "bgp-vip", name });
     }

@@ -119,6 +119,11 @@ export class BgpReports {
     return this.#routes.nodesOf(ip).filter((node) => this.#entries.get(node)?.lease.leaving === false);
   }
 
+  /** Whether the node's Lease is neither expired nor released. */
+  isLive(node: string): boolean {
+    return this.#entries.get(node)?.isExpired === false;
+  }
+
   /** Whether any live speaker, even one that is shutting down, has yet to withdraw the address. */
   isAnnounced(ip: Ip): boolean {
     return this.#routes.nodesOf(ip).next().done !== true;

@@ -36,9 +36,11 @@ export function planVipStatus(
   // With a count, one speaker's restart would rewrite every VirtualIP, and every speaker would receive each write.
   const nodes = announcing.length > MAX_NAMES ? `more than ${MAX_NAMES} nodes` : announcing.sort().join(", ");
   const status = nodes === (vip.bgpNodes ?? "") ? undefined : { bgp: nodes === "" ? null : { nodes } };
-  // A layer 2 holder writes the conditions until it has released the address. So do speakers from before BGP mode,
-  // which have no report.
-  const hasOtherWriter = usesLayer2(vip) || holderOf(vip) !== undefined || !speakers.haveAllReported;
+  // A layer 2 holder writes the conditions until it has released the address or died. So do speakers from before BGP
+  // mode, which have no report.
+  const holder = holderOf(vip);
+  const hasOtherWriter =
+    usesLayer2(vip) || (holder !== undefined && reports.isLive(holder)) || !speakers.haveAllReported;
   if (vip.bgp === undefined || hasOtherWriter) return status;
   const announced = announcedCondition(vip, vip.bgp, announcing.length > 0, peers, speakers);
   const kept = vip.conditions.filter(({ type }) => !LAYER2_CONDITIONS.has(type));

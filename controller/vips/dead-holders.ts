@@ -7,9 +7,11 @@
  *   findings. None claims that the address works, and only an election may change the record.
  * - A speaker's Lease and its reports: nothing rewrites them. Readers disregard BGP, DHCP, IPv6 prefix, foreign host
  *   and gone peer reports once the Lease is too old. The controller then updates the status that it derives from them:
- *   `status.bgp` and BGPPeers (bgp/), Leased (dhcp/) and IPPools (pool-status/). `status.dhcp` keeps the last report.
- * - The controller's Lease, all status that it writes, and its marks on pods: the next leader. While there is none,
- *   nothing is corrected, which `kubectl berth status` and the alert BerthControllerMissing report.
+ *   `status.bgp`, BGPPeers and the conditions of a BGP-only address (bgp/), Leased (dhcp/) and IPPools (pool-status/).
+ *   `status.dhcp` keeps the last report.
+ * - A replica's marks on pods: any replica (dead-nodes/), or the kubelet.
+ * - The leader's Lease and all status that it writes: the next leader. While there is none, no status is corrected,
+ *   which `kubectl berth status` and the alert BerthControllerMissing report.
  *
  * A write here cannot disturb an election, whose compare-and-set tests the epoch and not the resourceVersion. It does
  * test the resourceVersion itself, so it fails if a speaker has written anything in the meantime.

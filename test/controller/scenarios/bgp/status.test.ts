@@ -256,6 +256,17 @@ describe("a VirtualIP", () => {
       (cluster) => cluster.vipStatus(ADDRESS, { holder: { node: "n1", epoch: 1 } }),
       (cluster) => cluster.vipStatus(ADDRESS, { holder: { node: "", epoch: 2 } }),
     ],
+    [
+      "its holder's speaker runs",
+      (cluster) => {
+        cluster.report("n3");
+        cluster.vipStatus(ADDRESS, { holder: { node: "n3", epoch: 1 } });
+      },
+      (cluster) => {
+        cluster.alive.delete("n3");
+        cluster.patchLease("n3", { spec: { holderIdentity: null } });
+      },
+    ],
     ["an older speaker runs", (cluster) => cluster.startSpeaker("old"), (cluster) => cluster.report("old")],
   ])("keeps the speakers' conditions only while %s", async (_, begin, end) => {
     const cluster = await announcingCluster();
