@@ -244,9 +244,7 @@ function report(state: Draft, effects: ClientEffect[], now: number): number {
   const leases = state.isWatchDown ? [] : [...state.leases.values()];
   const reports = leases.flatMap((lease) => toReport(lease, now) ?? []);
   const expiryMs = Math.min(
-    ...leases
-      .map(({ status }) => (status.grant ? grantAt(status.grant, now).endMs : now))
-      .filter((endMs) => endMs > now),
+    ...leases.map(({ status }) => grantAt(status, now)?.endMs ?? now).filter((endMs) => endMs > now),
   );
   if (JSON.stringify(reports) === JSON.stringify(state.reports)) return expiryMs;
   const dueMs = state.reportedMs + RENEWAL_REPORT_MS;

@@ -189,7 +189,7 @@ export function isExpectedReply(state: LeaseState, reply: ServerMessage): boolea
  * own.
  */
 function mayDecide({ status, exchange, interface: iface }: LeaseState, reply: ServerMessage, now: number): boolean {
-  const grant = status.grant && grantAt(status.grant, now);
+  const grant = grantAt(status, now);
   if (grant === undefined || reply.server === grant.lease.server) return true;
   const isOffered = exchange.phase.name === "request";
   const isOwnServerSilent = isOffered || exchange.attempts > 1;
@@ -221,7 +221,7 @@ export function applyReply(
   const seconds = Math.min(reply.seconds, LEASE_MAX_SECONDS);
   const end = new Date(wallMs + seconds * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
   const granted = { lease: { address, server, seconds }, endMs: now + seconds * 1_000, end };
-  const held = state.status.grant && grantAt(state.status.grant, now);
+  const held = grantAt(state.status, now);
   const isExtension = held !== undefined && held.lease.server !== server && !hasEnded(held, state.interface, now);
   const grant = isExtension ? { ...held, extension: granted } : granted;
   const isWrong = (request.requested ?? address) !== address || state.declined.includes(address);
@@ -248,8 +248,7 @@ function applyNak(state: LeaseState, { server, text }: ServerMessage, random: nu
  */
 function addressToRequest(state: LeaseState, offer: ServerMessage, now: number): string {
   const { status } = state;
-  const mayGrantIt =
-    !("detail" in status) && (!status.grant || grantAt(status.grant, now).lease.server === offer.server);
+  const mayGrantIt = !("detail" in status) && (!status.grant || grantAt(status, now)?.lease.server === offer.server);
   return (mayGrantIt && wantedAddress(state)) || offer.address;
 }
 

@@ -40,8 +40,8 @@ export function inherit(lease: DhcpLease | undefined, now: number): Grant | unde
   return lease && { lease, endMs: now + lease.seconds * 1_000 };
 }
 
-export function grantAt(grant: Grant, now: number): Grant {
-  return now >= grant.endMs ? (grant.extension ?? grant) : grant;
+export function grantAt({ grant }: LeaseStatus, now: number): Grant | undefined {
+  return grant !== undefined && now >= grant.endMs ? (grant.extension ?? grant) : grant;
 }
 
 /** The lease as the server that last acknowledged it knows it. */
@@ -79,7 +79,7 @@ type Description = Omit<DhcpReport, "mac" | "interface">;
 
 export function describeStatus(status: LeaseStatus, iface: ClientInterface, now: number): Description | undefined {
   if (status.type === "unconfirmed") return undefined;
-  const grant = status.grant && grantAt(status.grant, now);
+  const grant = grantAt(status, now);
   const longest = grant?.extension && grant.extension.endMs > grant.endMs ? grant.extension : grant;
   const end = longest?.end ?? grant?.extension?.end;
   const granted = grant === undefined || end === undefined ? {} : { lease: grant.lease, end };
