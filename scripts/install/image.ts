@@ -7,13 +7,13 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { fields, items } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { launchersDir } from "../../test/lab/paths.ts";
+import { findProgram } from "../../test/lab/host/run.ts";
 import { ensurePackages } from "../../test/lab/toolchain/packages.ts";
 import { writeArchive } from "../image/archive.ts";
 import { imageDirectory, importPodImage, packageVersion } from "../image/names.ts";
 import { platformNames } from "../image/platform.ts";
 import { buildRootFs } from "../image/root-fs.ts";
-import { findOnPath, preparePlatforms } from "../image/tools.ts";
+import { preparePlatforms } from "../image/tools.ts";
 import { type LinuxNode, readNodes } from "./checks.ts";
 import { command, type Tools, warn } from "./commands.ts";
 
@@ -59,7 +59,7 @@ export async function pushImage({ repository, isPlainHttp }: Registry, tag: stri
   await ensurePackages(console.log, { skopeo: "skopeo" });
   console.log(`Pushing ${repository}:${tag}`);
   // The policy concerns the signature of the source, which was just built here.
-  const skopeo = command(findOnPath("skopeo") ?? join(launchersDir(), "skopeo"), "--insecure-policy");
+  const skopeo = command(findProgram("skopeo") ?? "skopeo", "--insecure-policy");
   const flags = ["--all", "--quiet", `--dest-tls-verify=${!isPlainHttp}`];
   await skopeo(["copy", ...flags, `oci-archive:${ARCHIVE}`, `docker://${repository}:${tag}`]).catch((cause) => {
     const remedy = "Log in with skopeo login or docker login. For a plain HTTP registry, write REGISTRY=http://HOST";

@@ -28,8 +28,9 @@ export interface Release {
 /** Returns undefined if Berth is not installed. Throws "conflict" if it was installed in another way, or is pending. */
 export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Release | undefined> {
   const find = async (...flags: readonly string[]) => items(JSON.parse(await helm([...LIST, ...flags])))[0];
-  const isPlainHttp = (await find(`--selector=${LABEL}=http`)) !== undefined;
-  const ours = await find(`--selector=${LABEL}=${isPlainHttp ? "http" : true}`);
+  const withPlainHttp = await find(`--selector=${LABEL}=http`);
+  const isPlainHttp = withPlainHttp !== undefined;
+  const ours = withPlainHttp ?? (await find(`--selector=${LABEL}=true`));
   if (ours !== undefined) {
     // Helm leaves the release pending if it is killed, as when an SSH connection drops, and then refuses to upgrade it.
     const status = asText(fields(ours)["status"]);

@@ -1,12 +1,16 @@
 /** Waits for Helm, the rollout and the pools, and prints their progress. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { DEFAULT_NAMESPACE, listItems, readCluster } from "../../cli/cluster/read.ts";
+import { DEFAULT_NAMESPACE, listItems } from "../../cli/cluster/read.ts";
 import { checkBerthRollouts } from "../../cli/doctor/read.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
+import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { findCondition, parseConditions } from "../../lib/model/conditions.ts";
 import { asInteger, asText, fields, items, type Json } from "../../lib/model/decode.ts";
+import { parseIPPool } from "../../lib/model/ip-pool.ts";
+import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
+import { readNodes } from "./checks.ts";
 import { warn } from "./commands.ts";
 
 /** Longer than Helm waits for its Job, so that Helm is never left behind with a pending release. */
@@ -21,8 +25,11 @@ async function listPending(api: KubeApi, tag: string): Promise<string[]> {
     listItems(api, apiPath(apiVersion, resource, { namespace: DEFAULT_NAMESPACE }), {
       labelSelector: `app.kubernetes.io/name=berth,app.kubernetes.io/component=${component}`,
     });
-  const { nodes, pools } = await readCluster(api, true);
-  const isDown = (pod: Json) => nodes.some(({ meta, ready }) => !ready && meta.name === at(pod, "spec", "nodeName"));
+  const nodes = await readNodes(api);
+  // Until Helm has created the CRDs, there are no pools.
+  const rawPools = await ignoreNotFound(listItems(api, apiPath(API_VERSION, "ippools")));
+  const pools = items(rawPools).flatMap((raw) => parseIPPool(raw) ?? []);
+  const isDown = (pod: Json) => nodes.some(({ name, isReady }) => !isReady && name === at(pod, "spec", "nodeName"));
   const isCurrent = (pod: Json) =>
     asText(at(items(at(pod, "spec", "containers"))[0], "image"))?.endsWith(`:${tag}`) &&
     findCondition(parseConditions(at(pod, "status", "conditions")), "Ready")?.status === "True";
