@@ -1,5 +1,6 @@
 /** Services with the traffic policies Cluster and Local that select the same pods. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { setAvoidDeadNodes, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
 import { type Berth, MARK_PODS, target } from "../../e2e/berth.ts";
 import { namespace, pool, service } from "../../e2e/manifests.ts";
@@ -7,6 +8,7 @@ import { moveAndConfirm } from "../../e2e/move.ts";
 import { untilNodeWatchesResume } from "../../e2e/node-watches.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../../lab/network/remote-segment.ts";
 import { type MonitoredRouter, startRouter } from "../bgp/routers.ts";
+import { findWrongStatuses } from "../matrix/announced.ts";
 import { PodWatch, reviewMarks } from "../matrix/marks.ts";
 import { berthProduct } from "../products.ts";
 import { BACKENDS, findEtcdLeader, measureOutage, placePods, SHORT_OUTAGE_MS } from "./outage.ts";
@@ -17,6 +19,8 @@ const ns = "dead-node";
 const RELIST_MS = 3_000;
 /** After a longer outage, the victim's watches back off. */
 const WATCHES_SURVIVE_MS = 20_000;
+/** The status is checked this long before the node returns, so that the check's ARP requests cannot help a client. */
+const STATUS_CHECK_MS = 4_000;
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };
 
 class DeadNodeFixture {
@@ -121,17 +125,27 @@ class DeadNodeFixture {
     const client = this.#router === undefined ? "c1" : "remote";
     await Promise.all(Object.values(addresses).map((address) => berth.waitUntilReachable(client, target(address))));
     this.#areWatchesDown = downMs > WATCHES_SURVIVE_MS;
-    const { setting, fault } = this.#row;
     // A node that returns sooner keeps its connections.
-    const hasFlows = setting === "steered" && downMs >= SHORT_OUTAGE_MS;
+    const hasFlows = this.#row.setting === "steered" && downMs >= SHORT_OUTAGE_MS;
     const flowsTo = hasFlows ? [cluster, addresses.ipv6 ?? ""] : [];
-    const outage = { namespace: ns, victim, client, addresses, downMs, flowsTo, fault: fault?.(berth, victim) };
+    const wrongStatuses: string[] = [];
+    const checkStatuses = async () => {
+      if (this.#router === undefined) wrongStatuses.push(...(await findWrongStatuses(berth, Object.values(addresses))));
+    };
+    const fault = this.#row.fault?.(berth, victim);
+    const afterPull = async () => {
+      // Without a server, the API may not accept writes. A shorter outage ends before the cluster has settled.
+      const settles = this.#row.servers === 0 && downMs >= SHORT_OUTAGE_MS;
+      await Promise.all([fault?.afterPull?.(), settles && sleep(downMs - STATUS_CHECK_MS).then(checkStatuses)]);
+    };
+    const outage = { namespace: ns, victim, client, addresses, downMs, flowsTo, fault: { ...fault, afterPull } };
     const watch = await PodWatch.start(lab);
     const { reconnectedAt, ...figures } = await measureOutage<"local">(lab, outage).finally(() => watch.stop());
     await untilRulesAreGone(lab);
+    await checkStatuses();
     this.#reconnectedAt = reconnectedAt;
     this.#runs += 1;
-    return { ...figures, ...reviewMarks(watch.changes, { node: victim, reconnectedAt }) };
+    return { ...figures, wrongStatuses, ...reviewMarks(watch.changes, { node: victim, reconnectedAt }) };
   }
 }
 

@@ -26,10 +26,12 @@ const good = {
   errorsAfterReturn: [],
   marks: 1,
   wrongMarks: [],
+  wrongStatuses: [],
 };
 
 test.each<[string, Partial<DeadNodeResult>, readonly string[]]>([
   ["marked/holder", {}, []],
+  ["marked/holder", { wrongStatuses: ["wrong"] }, ["wrong"]],
   [
     "marked/holder",
     { failures: { ...good.failures, cluster: until(2_001) } },

@@ -50,6 +50,8 @@ export interface DeadNodeResult {
   /** How often the controller marked a pod as not ready. */
   readonly marks: number;
   readonly wrongMarks: readonly string[];
+  /** A message for each address whose Announced condition disagreed with the network, during the outage or after it. */
+  readonly wrongStatuses: readonly string[];
 }
 
 type Victim = DeadNodeRow["victim"];
@@ -131,9 +133,9 @@ export const deadNodeRows: readonly DeadNodeRow[] = [
   ...SERVERS.flatMap((victim) => [withoutControlPlane("default", victim), withoutControlPlane("marked", victim)]),
 ];
 
-/** Returns a message for each limit that the run exceeded, and for wrong or missing marks. */
+/** Returns a message for each limit that the run exceeded, for wrong or missing marks, and for wrong statuses. */
 export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeResult): readonly string[] {
-  const { failures, returnMs, nodeReadyMs, udpMs, resetMs, marks, wrongMarks } = result;
+  const { failures, returnMs, nodeReadyMs, udpMs, resetMs, marks, wrongMarks, wrongStatuses } = result;
   const worst = (figure: (one: Failures) => number): number => Math.max(...Object.values(failures).map(figure));
   const figures: Required<Limits> = {
     clusterMs: failures.cluster.outageMs,
@@ -156,6 +158,7 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
     ...(worst(({ failed, slow }) => failed + slow) === 0 ? ["no request reached the dead node"] : []),
     ...(marks > 0 === expectsMarks || (expectsMarks && row.servers > 0) ? [] : [`${marks} pods were marked`]),
     ...wrongMarks,
+    ...wrongStatuses,
   ];
 }
 

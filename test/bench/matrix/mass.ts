@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Berth } from "../../e2e/berth.ts";
 import { backend, namespace, onlyOn, pool, service } from "../../e2e/manifests.ts";
 import { type Figure, type Measurement, runs } from "../figures.ts";
+import { findWrongStatuses } from "./announced.ts";
 import { claimsOf } from "./claims.ts";
 import { MatrixFixture, SERVICES, VICTIM } from "./fixture.ts";
 import { worstOf } from "./guarantees.ts";
@@ -23,6 +24,8 @@ const COUNT = 500 - SERVICES.length;
 const APPLIED_AT_ONCE = 100;
 const LISTEN_MS = 15_000;
 const RECORDED_MS = 60_000;
+/** How many of the addresses have their Announced condition checked. Each check starts a capture. */
+const STATUS_SAMPLE_SIZE = 8;
 const ATTEMPTS_MAX = 5;
 const GOAL_MS = 2_000;
 const annotations = { "berth.dev/pool": ns };
@@ -124,6 +127,9 @@ async function runMass(berth: Berth, fixture: MatrixFixture, addresses: readonly
     throw new Error(
       `${missing.length} addresses were not claimed within ${LISTEN_MS} ms: ${missing.slice(0, 5).join(", ")}`,
     );
+  const sample = addresses.slice(-STATUS_SAMPLE_SIZE);
+  const wrongStatuses = await findWrongStatuses(berth, [...sample, ...fixture.pinnedAddresses]);
+  if (wrongStatuses.length > 0) throw new Error(wrongStatuses.join("; "));
   return { claimedMs: addresses.map((address) => first.get(address) ?? Number.NaN), recordedMs, byService };
 }
 
