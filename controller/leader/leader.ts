@@ -155,7 +155,7 @@ export function isLeading(state: LeaderState, now: number): boolean {
 /** Whether another replica holds the Lease and has not missed a renewal, so that no takeover is near. */
 export function isFollowing({ lease, identity, changedMs }: LeaderState, now: number): boolean {
   if (lease === undefined || lease.holder === "" || lease.holder === identity) return false;
-  return now - changedMs < 2 * leaderTiming(lease.leaseSeconds).renewMs;
+  return now - changedMs < 1.5 * leaderTiming(lease.leaseSeconds).renewMs;
 }
 
 export function stepLeader(state: LeaderState, input: LeaderInput, now: number): LeaderStep {

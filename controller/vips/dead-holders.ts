@@ -29,7 +29,7 @@ import {
   stampCondition,
   withCondition,
 } from "../../lib/model/conditions.ts";
-import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
+import { DEFAULT_LEASE_SECONDS, scaleToLease } from "../../lib/model/lease-seconds.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -47,6 +47,8 @@ import { deadHolderCondition, type HolderFate } from "./dead-holder-condition.ts
 const CHECK_INTERVAL_MS = 1_000;
 /** Candidates that take over when a Lease expires get this long, so that such a failover causes no warning. */
 const TAKE_OVER_GRACE_MS = 2_500;
+/** With the default Lease, a speaker renews every 3 s. */
+const MISSED_RENEWAL_MS = 4_000;
 const MAX_CONCURRENT_WRITES = 16;
 
 interface DeadHolderDeps extends LeaseReadDeps {
@@ -146,7 +148,9 @@ export class DeadHolders {
     for (const one of held) one.leaseEndMs = lease === undefined ? Math.max(one.leaseEndMs, endMs) : endMs;
     const cutoffMs = clock.monotonicMs() - TAKE_OVER_GRACE_MS;
     if (sinceMs + DEFAULT_LEASE_SECONDS * 1_000 > cutoffMs) return;
-    const due = held.filter((one) => Math.max(one.sinceMs, one.leaseEndMs) <= cutoffMs);
+    const due = this.#isGoneSinceFirstSeen(node, lease)
+      ? held
+      : held.filter((one) => Math.max(one.sinceMs, one.leaseEndMs) <= cutoffMs);
     if (due.length === 0) return;
     const fate = this.#fateOf(node, lease);
     const outdated = due
@@ -158,6 +162,18 @@ export class DeadHolders {
       if (renewals.renewedMs(node) !== renewedMs || this.#apiFailedMs !== sinceMs || !isLeader()) return;
       await Promise.all(outdated.splice(0, MAX_CONCURRENT_WRITES).map(({ vip, desired }) => this.#write(vip, desired)));
     }
+  }
+
+  /**
+   * A new leader cannot tell how old a Lease already is, as when the holder died with the previous leader. If a speaker
+   * reports the node gone, it therefore waits for one missed renewal instead of the whole Lease.
+   */
+  #isGoneSinceFirstSeen(node: string, lease: LeaseSummary | undefined): boolean {
+    const { renewals, clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    if (lease === undefined || renewals.state(node, nowMs) !== "unconfirmed") return false;
+    const hasMissedRenewal = nowMs - renewals.renewedMs(node) >= scaleToLease(MISSED_RENEWAL_MS, lease.leaseSeconds);
+    return hasMissedRenewal && this.#fateOf(node, lease) === "reported-gone";
   }
 
   #fateOf(node: string, lease: LeaseSummary | undefined): HolderFate {

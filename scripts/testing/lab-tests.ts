@@ -47,7 +47,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   coexistence: 60,
   connections: 450,
   "connections-off": 150,
-  "dead-holder": 150,
+  "dead-holder": 290,
   dhcp: 110,
   "dhcp-dnsmasq": 285,
   "dhcp-home": 480,

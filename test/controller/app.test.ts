@@ -114,9 +114,9 @@ test("when the leader dies, the standby watches the Leases before it takes over"
   const { hasWorked } = cluster.start();
   await cluster.follow(10_000);
   for (let step = 0; step < 100 && !cluster.watchesLeases; step++) await cluster.time.advance(100);
-  await cluster.time.advance(1_000);
-  expect(hasWorked()).toBe(false);
   await cluster.time.advance(3_000);
+  expect(hasWorked()).toBe(false);
+  await cluster.time.advance(2_000);
   expect([hasWorked(), cluster.watchesLeases]).toEqual([true, true]);
 });
 

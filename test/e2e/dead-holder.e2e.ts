@@ -5,11 +5,11 @@ import { findWrongStatuses } from "../bench/matrix/announced.ts";
 import { berthNamespace } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { manualPool } from "./manifests.ts";
+import { untilNodeWatchesResume } from "./node-watches.ts";
 
 const ns = "dead-holder";
 const { lab, berth, tenant, onCleanUp } = useTenant(ns);
 let address: string;
-/** Not the leader's node, since the election of a new leader would add to the times. */
 let node: string;
 
 async function announced(): Promise<string> {
@@ -20,6 +20,12 @@ async function announced(): Promise<string> {
 async function untilAnnounced(status: string, reason: string): Promise<void> {
   const isSet = async () => (await announced()) === `${status} ${reason}`;
   await lab.waitUntil(`Announced=${status} with reason ${reason}`, isSet, { timeoutMs: 40_000, everyMs: 100 });
+}
+
+async function expectWithinLimit(status: string): Promise<void> {
+  const sinceRenewalMs = Date.now() - Date.parse((await berth.speakerLease(node))?.renewTime ?? "");
+  console.log(`${status} ${sinceRenewalMs} ms after the last renewal`);
+  expect(sinceRenewalMs).toBeLessThan(15_000);
 }
 
 async function expectWarning(reason: string): Promise<void> {
@@ -48,9 +54,7 @@ test.each([
   const record = await berth.holderRecord(address);
   await fail();
   await untilAnnounced(status, reason);
-  const sinceRenewalMs = Date.now() - Date.parse((await berth.speakerLease(node))?.renewTime ?? "");
-  console.log(`${status} ${sinceRenewalMs} ms after the last renewal`);
-  expect(sinceRenewalMs).toBeLessThan(15_000);
+  await expectWithinLimit(status);
   await expectWarning(reason);
   expect(await berth.holderRecord(address)).toEqual(record);
   await lab.heal();
@@ -77,3 +81,25 @@ test("if no speaker is left, the status is False until one returns", async () =>
   await selectSpeakerNodes({ [key]: null });
   await untilAnnounced("True", "Announced");
 });
+
+test("if the active controller dies with the node, the status also changes within 5 s, and is right after 80 s", async () => {
+  await berth.ready();
+  [node] = await berth.controllerNodes();
+  await tenant.deploy("web", [node]);
+  await berth.holder(address, (holder) => holder === node);
+  await untilAnnounced("True", "Announced");
+  // Lets the other speakers start to probe the new holder.
+  await sleep(6_000);
+  await lab.pullCable(node);
+  await untilAnnounced("False", "HolderUnreachable");
+  await expectWithinLimit("False");
+  // By then Kubernetes has marked the Node and its pod as not ready.
+  await sleep(70_000);
+  expect(await announced()).not.toMatch(/^True/);
+  expect(await findWrongStatuses(berth, [address])).toEqual([]);
+  await lab.heal();
+  await berth.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=120s");
+  await untilNodeWatchesResume(berth);
+  await tenant.deploy("web", [node]);
+  await untilAnnounced("True", "Announced");
+}, 400_000);

@@ -203,6 +203,30 @@ describe("stays as the speaker wrote it", () => {
   });
 });
 
+describe("a new leader that is told that the holder's node is gone", () => {
+  test.each([
+    [10, 4],
+    [60, 24],
+  ])("does not wait for a whole %d s Lease, but for one missed renewal", async (leaseSeconds, missedSeconds) => {
+    const cluster = await heldCluster(["n1", "n2"], leaseSeconds);
+    cluster.kill("n1");
+    cluster.reportGone("n2", "n1");
+    cluster.restart();
+    await cluster.run(missedSeconds - 1);
+    expect(cluster.announced).toBe(TRUE);
+    await cluster.run(2);
+    expect(cluster.announced).toBe("False HolderUnreachable");
+  });
+
+  test("changes nothing if the holder renews its Lease", async () => {
+    const cluster = await heldCluster();
+    cluster.reportGone("n2", "n1");
+    cluster.restart();
+    await cluster.run(30);
+    expect([cluster.announced, warnings(cluster)]).toEqual([TRUE, []]);
+  });
+});
+
 test("a new leader corrects it, and the warning is repeated before its event expires", async () => {
   const cluster = await heldCluster();
   cluster.kill("n1");
