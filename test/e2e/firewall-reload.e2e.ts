@@ -57,7 +57,9 @@ test("while no other node is healthy, the address stays and every command names 
     await untilStatus("name the cause", (output) => CAUSE.test(output));
     const commands = ["explain svc/web", "doctor", `move ${address} --to n1`, `drain ${VICTIM}`];
     expect(await Promise.all(commands.map(run))).toEqual(commands.map(() => expect.stringMatching(CAUSE)));
-    expect(await berth.holder(address)).toBe(VICTIM);
+    const { status } = await berth.vip(address);
+    expect(status?.holder?.node).toBe(VICTIM);
+    expect(status?.conditions).toMatchObject([{ type: "Announced", status: "Unknown", reason: "HolderLeaseExpired" }]);
     await run(`undrain ${VICTIM}`);
     await restartProxy();
     await untilStatus("stop naming the cause", (output) => !CAUSE.test(output));
