@@ -62,13 +62,6 @@ test.each([
   await berth.expectReachable(address);
 });
 
-test("an API outage changes no status", async () => {
-  const { metadata } = await berth.vip(address);
-  await lab.restartApiServer({ downMs: 15_000 });
-  await sleep(20_000);
-  expect([await announced(), (await berth.vip(address)).metadata]).toEqual(["True Announced", metadata]);
-});
-
 test("if no speaker is left, the status is False until one returns", async () => {
   const key = "berth.dev/test-no-such-label";
   onCleanUp(async () => {
@@ -103,3 +96,11 @@ test("if the active controller dies with the node, the status also changes withi
   await tenant.deploy("web", [node]);
   await untilAnnounced("True", "Announced");
 }, 400_000);
+
+// Runs last: for up to a minute after the outage, kube-controller-manager does not update EndpointSlices.
+test("an API outage changes no status", async () => {
+  const { metadata } = await berth.vip(address);
+  await lab.restartApiServer({ downMs: 15_000 });
+  await sleep(20_000);
+  expect([await announced(), (await berth.vip(address)).metadata]).toEqual(["True Announced", metadata]);
+});

@@ -1,6 +1,7 @@
 /**
  * After a node loses the API server, each watch of its kubelet and kube-proxy backs off for up to a minute, and once
  * more if it has to relist. Even if the Node is Ready, new pods do not start and new Services get no rules.
+ * After an API outage, so do the watches of kube-controller-manager.
  */
 import type { Berth } from "./berth.ts";
 import { backend, service } from "./manifests.ts";
@@ -12,8 +13,13 @@ const TIMEOUT_S = 180;
 export async function untilNodeWatchesResume(berth: Berth): Promise<void> {
   const { lab } = berth;
   const nodes = lab.nodes.map(({ name }) => name);
-  await berth.apply(backend(NAME, nodes), service(NAME, { type: "ClusterIP" }));
+  await berth.apply(service(NAME, { type: "ClusterIP" }));
   try {
+    // The EndpointSlice controller can create a slice while its watch of slices is down, but cannot update it.
+    const getSlices = ["-n", "default", "get", "endpointslices", "-o=name", `-l=kubernetes.io/service-name=${NAME}`];
+    const hasSlice = async () => (await berth.kubectl(...getSlices)).trim() !== "";
+    await lab.waitUntil("an empty EndpointSlice", hasSlice, { timeoutMs: TIMEOUT_S * 1_000 });
+    await berth.apply(backend(NAME, nodes));
     await berth.rollout(NAME, "default", TIMEOUT_S);
     const { clusterIP } = (await berth.service(NAME)).spec;
     const request = ["curl", "--silent", "--noproxy", "*", "--max-time", "1", `http://${clusterIP}/`];
