@@ -53,6 +53,11 @@ export class LeaseTracker {
     return this.#entries.get(node)?.renewedMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** The wall time of the last renewal by its writer's clock, which may be wrong. NaN if unknown. */
+  renewedWallMs(node: string): number {
+    return Date.parse(this.#entries.get(node)?.renewal.renewTime ?? "");
+  }
+
   /**
    * - "expired": the timeout has passed without a renewal. A missing Lease counts as never renewed.
    * - "unconfirmed": not expired, but no renewal was seen after first sight and `sinceMs`. The node may be long dead.

@@ -148,7 +148,7 @@ export class DeadHolders {
     for (const one of held) one.leaseEndMs = lease === undefined ? Math.max(one.leaseEndMs, endMs) : endMs;
     const cutoffMs = clock.monotonicMs() - TAKE_OVER_GRACE_MS;
     if (sinceMs + DEFAULT_LEASE_SECONDS * 1_000 > cutoffMs) return;
-    const due = this.#isGoneSinceFirstSeen(node, lease)
+    const due = this.#isDeadSinceFirstSeen(node, lease)
       ? held
       : held.filter((one) => Math.max(one.sinceMs, one.leaseEndMs) <= cutoffMs);
     if (due.length === 0) return;
@@ -165,15 +165,19 @@ export class DeadHolders {
   }
 
   /**
-   * A new leader cannot tell how old a Lease already is, as when the holder died with the previous leader. If a speaker
-   * reports the node gone, it therefore waits for one missed renewal instead of the whole Lease.
+   * A new leader has not seen when a Lease was last renewed if the holder died with the previous leader. It waits for
+   * one missed renewal instead of the whole Lease if a speaker reports the node gone, or if the Lease has expired
+   * according to its renewTime. That time alone is not enough, because the nodes' clocks may differ.
    */
-  #isGoneSinceFirstSeen(node: string, lease: LeaseSummary | undefined): boolean {
+  #isDeadSinceFirstSeen(node: string, lease: LeaseSummary | undefined): boolean {
     const { renewals, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (lease === undefined || renewals.state(node, nowMs) !== "unconfirmed") return false;
-    const hasMissedRenewal = nowMs - renewals.renewedMs(node) >= scaleToLease(MISSED_RENEWAL_MS, lease.leaseSeconds);
-    return hasMissedRenewal && this.#fateOf(node, lease) === "reported-gone";
+    const silentMs = nowMs - Math.max(renewals.renewedMs(node), this.#apiFailedMs);
+    const hasMissedRenewal = silentMs >= scaleToLease(MISSED_RENEWAL_MS, lease.leaseSeconds);
+    const looksExpired =
+      clock.wallMs() - renewals.renewedWallMs(node) >= lease.leaseSeconds * 1_000 + TAKE_OVER_GRACE_MS;
+    return hasMissedRenewal && (looksExpired || this.#fateOf(node, lease) === "reported-gone");
   }
 
   #fateOf(node: string, lease: LeaseSummary | undefined): HolderFate {

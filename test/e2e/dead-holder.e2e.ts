@@ -75,12 +75,25 @@ test("if no speaker is left, the status is False until one returns", async () =>
   await untilAnnounced("True", "Announced");
 });
 
-test("if the active controller dies with the node, the status also changes within 5 s, and is right after 80 s", async () => {
+async function moveToActiveController(): Promise<void> {
   await berth.ready();
   [node] = await berth.controllerNodes();
   await tenant.deploy("web", [node]);
   await berth.holder(address, (holder) => holder === node);
+}
+
+test("if the active controller loses the API server with the node, the status also changes within 5 s", async () => {
+  await moveToActiveController();
+  await lab.cutFromApi(node);
+  await untilAnnounced("Unknown", "HolderLeaseExpired");
+  await expectWithinLimit("Unknown");
+  expect(await findWrongStatuses(berth, [address])).toEqual([]);
+  await lab.heal();
   await untilAnnounced("True", "Announced");
+});
+
+test("if the active controller dies with the node, the status also changes within 5 s, and is right after 80 s", async () => {
+  await moveToActiveController();
   // Lets the other speakers start to probe the new holder.
   await sleep(6_000);
   await lab.pullCable(node);

@@ -3,6 +3,7 @@ import { describe, expect, test } from "@jest/globals";
 import { GONE_PEERS_ANNOTATION } from "../../../../lib/model/dead-nodes.ts";
 import { renderMetrics } from "../../../../lib/runtime/metrics.ts";
 import { must } from "../../../objects.ts";
+import { WALL_START_MS } from "../../crash/simulation.ts";
 import { BgpCluster } from "../bgp/bgp-cluster.ts";
 
 const ADDRESS = "192.0.2.200";
@@ -19,6 +20,14 @@ const condition = (type: string, status: string, reason: string) => ({
 });
 
 class Cluster extends BgpCluster {
+  /** How far the speakers' clocks are ahead of the controller's. */
+  skewMs = 0;
+
+  override renewLeases(): void {
+    const renewTime = new Date(WALL_START_MS + this.now + this.skewMs).toISOString();
+    for (const node of this.alive) this.patchLease(node, { spec: { renewTime } });
+  }
+
   get vip() {
     return must(this.vips()[0]);
   }
@@ -222,6 +231,54 @@ describe("a new leader that is told that the holder's node is gone", () => {
     const cluster = await heldCluster();
     cluster.reportGone("n2", "n1");
     cluster.restart();
+    await cluster.run(30);
+    expect([cluster.announced, warnings(cluster)]).toEqual([TRUE, []]);
+  });
+});
+
+describe("a new leader that has no report about the holder's node", () => {
+  /** The holder fails with the leader, and the standby first sees its Lease 6 s later. */
+  async function failTogether(skewMs = 0): Promise<Cluster> {
+    const cluster = await heldCluster();
+    cluster.skewMs = skewMs;
+    cluster.kill("n1");
+    cluster.now += 6_000;
+    cluster.restart();
+    return cluster;
+  }
+
+  test("says Unknown within 5 s of the Lease expiring, but not before a candidate could take over", async () => {
+    const cluster = await failTogether();
+    await cluster.run(6);
+    expect(cluster.announced).toBe(TRUE);
+    await cluster.run(2);
+    expect(cluster.announced).toBe(UNKNOWN);
+  });
+
+  test("waits for a whole Lease if the holder's clock is ahead", async () => {
+    const cluster = await failTogether(3_600_000);
+    await cluster.run(12);
+    expect(cluster.announced).toBe(TRUE);
+    await cluster.run(2);
+    expect(cluster.announced).toBe(UNKNOWN);
+  });
+
+  test("gives a long Lease one renewal interval after an API outage", async () => {
+    const cluster = await heldCluster(["n1"], 60);
+    cluster.kill("n1");
+    cluster.now += 20_000;
+    cluster.restart();
+    await cluster.run(1);
+    cluster.now += 25_000;
+    cluster.process.apiFailed();
+    await cluster.run(22);
+    expect(cluster.announced).toBe(TRUE);
+  });
+
+  test("changes nothing if the holder's clock is behind and it renews its Lease", async () => {
+    const cluster = await failTogether(-3_600_000);
+    await cluster.run(3);
+    cluster.alive.add("n1");
     await cluster.run(30);
     expect([cluster.announced, warnings(cluster)]).toEqual([TRUE, []]);
   });
