@@ -1,9 +1,10 @@
 /** Finds out which speakers, controllers and nodes are dead. In a healthy cluster this takes no extra request. */
 import { findDeadNodes } from "../../controller/view/dead-nodes.ts";
-import { type LeaseView, missedRenewalMs } from "../../controller/view/view.ts";
+import type { LeaseView } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath, kubeletLeasePath } from "../../lib/kube/path.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
+import { missedRenewalMs } from "../../lib/model/lease-seconds.ts";
 import { isRenewed, parseRenewal, type Renewal } from "../../lib/model/speaker-lease.ts";
 import type { Session } from "../connect/session.ts";
 import { withProgress } from "../output/progress.ts";

@@ -9,19 +9,14 @@
 import { announcementMode } from "../../lib/model/bgp/rules.ts";
 import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
+import { missedRenewalMs } from "../../lib/model/lease-seconds.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { isProxyUnseen, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { isSteerable, readSteeringReport } from "../../lib/model/steering.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import { vipsOfService } from "../ipam/allocation/allocations.ts";
 import { type Problem, serviceProblem } from "./problems.ts";
-import {
-  type ClusterView,
-  hasActiveController,
-  hasSpeakerLeaseExpired,
-  missedRenewalMs,
-  speakerLeaseAgeMs,
-} from "./view.ts";
+import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, speakerLeaseAgeMs } from "./view.ts";
 
 /**
  * What shows that a node is dead:

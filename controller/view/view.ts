@@ -5,10 +5,10 @@
 
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import type { LeaderLease } from "../../lib/model/leader-lease.ts";
-import { DEFAULT_LEASE_SECONDS, scaleToLease } from "../../lib/model/lease-seconds.ts";
+import { DEFAULT_LEASE_SECONDS } from "../../lib/model/lease-seconds.ts";
 import type { Node } from "../../lib/model/node.ts";
 import type { Service } from "../../lib/model/service.ts";
-import type { Renewal, SpeakerLease } from "../../lib/model/speaker-lease.ts";
+import type { SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import type { PlanContext } from "../ipam/context.ts";
 
@@ -56,11 +56,6 @@ interface LeaseAges {
 }
 
 export type LeaseView = Pick<ClusterView, "speakers" | "controller" | "wallMs" | "leaseAges">;
-
-/** By default, speakers renew their Leases every 3 s, with 20% jitter, and the controller every 2 s. */
-export function missedRenewalMs({ leaseSeconds }: Renewal): number {
-  return scaleToLease(4_000, leaseSeconds);
-}
 
 export function speakerLeaseAgeMs({ leaseAges }: LeaseView, node: string): number {
   return leaseAges.speakers.get(node) ?? 0;

@@ -29,7 +29,7 @@ import {
   stampCondition,
   withCondition,
 } from "../../lib/model/conditions.ts";
-import { DEFAULT_LEASE_SECONDS, scaleToLease } from "../../lib/model/lease-seconds.ts";
+import { DEFAULT_LEASE_SECONDS, missedRenewalMs } from "../../lib/model/lease-seconds.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -47,8 +47,6 @@ import { deadHolderCondition, type HolderFate } from "./dead-holder-condition.ts
 const CHECK_INTERVAL_MS = 1_000;
 /** Candidates that take over when a Lease expires get this long, so that such a failover causes no warning. */
 const TAKE_OVER_GRACE_MS = 2_500;
-/** With the default Lease, a speaker renews every 3 s. */
-const MISSED_RENEWAL_MS = 4_000;
 const MAX_CONCURRENT_WRITES = 16;
 
 interface DeadHolderDeps extends LeaseReadDeps {
@@ -174,7 +172,7 @@ export class DeadHolders {
     const nowMs = clock.monotonicMs();
     if (lease === undefined || renewals.state(node, nowMs) !== "unconfirmed") return false;
     const silentMs = nowMs - Math.max(renewals.renewedMs(node), this.#apiFailedMs);
-    const hasMissedRenewal = silentMs >= scaleToLease(MISSED_RENEWAL_MS, lease.leaseSeconds);
+    const hasMissedRenewal = silentMs >= missedRenewalMs(lease);
     const looksExpired =
       clock.wallMs() - renewals.renewedWallMs(node) >= lease.leaseSeconds * 1_000 + TAKE_OVER_GRACE_MS;
     return hasMissedRenewal && (looksExpired || this.#fateOf(node, lease) === "reported-gone");

@@ -16,6 +16,11 @@ export function scaleToLease(defaultMs: number, leaseSeconds = DEFAULT_LEASE_SEC
   return (defaultMs * leaseSeconds) / DEFAULT_LEASE_SECONDS;
 }
 
+/** By default, speakers renew their Leases every 3 s, with 20% jitter, and the controller every 2 s. */
+export function missedRenewalMs({ leaseSeconds }: { readonly leaseSeconds: number }): number {
+  return scaleToLease(4_000, leaseSeconds);
+}
+
 /**
  * The setting of the process that holds a Lease, limited to the valid range. `defaultDurationSeconds` is the
  * `spec.leaseDurationSeconds` that this kind of Lease has with the default setting.
