@@ -1,5 +1,6 @@
 /** The names and formats with which speakers report dead nodes and the controller marks those nodes' pods not ready. */
-import { fields, parseJson, texts } from "./decode.ts";
+import { texts } from "./decode.ts";
+import { parseCurrentReport } from "./lease-report.ts";
 import type { Labels } from "./meta.ts";
 
 /** The setting markPodsNotReady is on while this ConfigMap exists in Berth's namespace. */
@@ -38,8 +39,8 @@ export interface GonePeers {
 
 /** The nodes that a Lease reports as gone. `instance` is the process that the Lease names. */
 export function readGonePeers(annotations: Labels, instance: string): readonly string[] {
-  const report = fields(parseJson(annotations[GONE_PEERS_ANNOTATION] ?? "{}"));
-  return report["instance"] === instance ? texts(report["nodes"]).slice(0, GONE_PEERS_MAX) : [];
+  const report = parseCurrentReport(annotations[GONE_PEERS_ANNOTATION], instance);
+  return texts(report?.["nodes"]).slice(0, GONE_PEERS_MAX);
 }
 
 /** Any value but "true" opts a Service out, so that a misspelt "false" does not get its pods marked. */

@@ -1,5 +1,6 @@
 /** What a speaker reports in its Lease about the features that need nftables. Absent if they are all turned off. */
-import { fields, parseJson, texts } from "./decode.ts";
+import { texts } from "./decode.ts";
+import { parseCurrentReport } from "./lease-report.ts";
 import type { ObjectMeta } from "./meta.ts";
 
 export const NFTABLES_ANNOTATION = "berth.dev/nftables";
@@ -20,7 +21,7 @@ export interface NftablesReport {
 /** Returns an empty report unless the process that the Lease names has written one. */
 export function readNftablesReport(lease: { readonly meta: ObjectMeta; readonly instance: string }): NftablesReport {
   const { meta, instance } = lease;
-  const report = fields(parseJson(meta.annotations[NFTABLES_ANNOTATION] ?? "{}"));
-  if (report["instance"] !== instance) return { instance, working: [], problems: [] };
+  const report = parseCurrentReport(meta.annotations[NFTABLES_ANNOTATION], instance);
+  if (report === undefined) return { instance, working: [], problems: [] };
   return { instance, working: texts(report["working"]), problems: texts(report["problems"]) };
 }

@@ -15,6 +15,7 @@ import { asInteger, asText, fields, type Json, parseJson, parseMeta, textMap, te
 import { DHCP_REPORTS_ANNOTATION } from "./dhcp.ts";
 import { IPV6_PREFIXES_ANNOTATION } from "./ipv6-prefixes.ts";
 import { LAYER2_KEY } from "./layer2-group.ts";
+import { parseCurrentReport } from "./lease-report.ts";
 import { parseLeaseSeconds } from "./lease-seconds.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 import { NFTABLES_ANNOTATION } from "./nftables-report.ts";
@@ -69,6 +70,16 @@ export const PREVIOUS_INSTANCE_ANNOTATION = "berth.dev/previous-instance";
  * and remove it.
  */
 export const FENCED_BY_ANNOTATION = "berth.dev/fenced-by";
+
+/** Where each feature publishes its report. See lease-report.ts. */
+const REPORT_ANNOTATIONS = [
+  ["bgp", BGP_ANNOTATION],
+  ["nftables", NFTABLES_ANNOTATION],
+  ["steering", STEERING_ANNOTATION],
+  ["ipv6-prefixes", IPV6_PREFIXES_ANNOTATION],
+  ["dhcp", DHCP_REPORTS_ANNOTATION],
+] as const;
+export type ReportKind = (typeof REPORT_ANNOTATIONS)[number][0];
 
 const NAME_PREFIX = "berth-speaker-";
 /**
@@ -139,16 +150,8 @@ export interface SpeakerNodeInfo {
   readonly foreignHosts?: ForeignHosts | undefined;
   /** Read through `readGonePeers`, and never by speakers. Absent if there are none. */
   readonly gonePeers?: GonePeers | undefined;
-  /** The serialised BgpReport. Speakers do not read each other's. Absent while the cluster does not use BGP. */
-  readonly bgpReport?: string | undefined;
-  /** The serialised NftablesReport, which only the CLI reads. Absent unless a feature that needs nftables is on. */
-  readonly nftablesReport?: string | undefined;
-  /** The serialised SteeringReport. Absent unless avoidDeadNodes is on. */
-  readonly steeringReport?: string | undefined;
-  /** The serialised report of IPv6 prefixes. Absent unless the controller has asked for it. */
-  readonly ipv6PrefixReport?: string | undefined;
-  /** The serialised reports of DHCP leases. Absent until the controller has listed a pool with `dhcp`. */
-  readonly dhcpReports?: string | undefined;
+  /** Serialised. A report is absent until its feature is used. Speakers do not read each other's. */
+  readonly reports?: Readonly<Partial<Record<ReportKind, string>>> | undefined;
   /**
    * The speaker's instance ID until something has listened on kube-proxy's health port, and then "". Read through
    * `isProxyUnseen`, and never by speakers.
@@ -273,6 +276,7 @@ export function parseSpeakerLease(raw: Json): SpeakerLease | undefined {
  * are void once the Lease names another process. Equal input gives equal text.
  */
 export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<string, string>> {
+  const reports = REPORT_ANNOTATIONS.map(([kind, key]) => [key, nodeInfo.reports?.[kind]]);
   return {
     [INTERFACES_ANNOTATION]: serializeInterfaces(nodeInfo),
     [PROXY_READY_ANNOTATION]: String(nodeInfo.proxyReady),
@@ -283,11 +287,7 @@ export function nodeInfoAnnotations(nodeInfo: SpeakerNodeInfo): Readonly<Record<
     [ANNOUNCES_DESPITE_EXCLUDE_LABEL_ANNOTATION]: String(nodeInfo.announcesDespiteExcludeLabel),
     [FOREIGN_HOSTS_ANNOTATION]: JSON.stringify(nodeInfo.foreignHosts ?? {}),
     [GONE_PEERS_ANNOTATION]: JSON.stringify(nodeInfo.gonePeers ?? {}),
-    ...(nodeInfo.bgpReport === undefined ? {} : { [BGP_ANNOTATION]: nodeInfo.bgpReport }),
-    ...(nodeInfo.nftablesReport === undefined ? {} : { [NFTABLES_ANNOTATION]: nodeInfo.nftablesReport }),
-    ...(nodeInfo.steeringReport === undefined ? {} : { [STEERING_ANNOTATION]: nodeInfo.steeringReport }),
-    ...(nodeInfo.ipv6PrefixReport === undefined ? {} : { [IPV6_PREFIXES_ANNOTATION]: nodeInfo.ipv6PrefixReport }),
-    ...(nodeInfo.dhcpReports === undefined ? {} : { [DHCP_REPORTS_ANNOTATION]: nodeInfo.dhcpReports }),
+    ...Object.fromEntries(reports.filter(([, text]) => text !== undefined)),
     ...(nodeInfo.proxyUnseenBy === undefined ? {} : { [PROXY_UNSEEN_ANNOTATION]: nodeInfo.proxyUnseenBy }),
   };
 }
@@ -350,27 +350,19 @@ export function parseRawNodeNetworks(raw: Json): RawNodeNetworks | undefined {
   const annotations = fields(meta["annotations"]);
   const interfacesJson = asText(annotations[INTERFACES_ANNOTATION]) ?? "[]";
   const renewal = parseRenewal(raw);
-  const { instance } = renewal;
-  const ipv6PrefixesJson = currentReportJson(asText(annotations[IPV6_PREFIXES_ANNOTATION]), instance);
-  const dhcpReportsJson = currentReportJson(asText(annotations[DHCP_REPORTS_ANNOTATION]), instance);
+  const currentJson = (key: string): string | undefined => {
+    const text = asText(annotations[key]);
+    return parseCurrentReport(text, renewal.instance) === undefined ? undefined : text;
+  };
   return {
     node: name.slice(NAME_PREFIX.length),
     ...renewal,
     creationTimestamp: asText(meta["creationTimestamp"]) ?? "",
     interfacesJson,
-    foreignHostsJson: currentReportJson(asText(annotations[FOREIGN_HOSTS_ANNOTATION]), instance),
-    ...(ipv6PrefixesJson === "" ? {} : { ipv6PrefixesJson }),
-    ...(dhcpReportsJson === "" ? {} : { dhcpReportsJson }),
+    foreignHostsJson: currentJson(FOREIGN_HOSTS_ANNOTATION) ?? "",
+    ipv6PrefixesJson: currentJson(IPV6_PREFIXES_ANNOTATION),
+    dhcpReportsJson: currentJson(DHCP_REPORTS_ANNOTATION),
   };
-}
-
-/**
- * Returns the annotation if the process `instance` wrote it, and otherwise "". Another process's report does not count,
- * because an older speaker neither updates nor removes it.
- */
-export function currentReportJson(annotation: string | undefined, instance: string): string {
-  if (annotation === undefined || instance === "") return "";
-  return fields(parseJson(annotation))["instance"] === instance ? annotation : "";
 }
 
 /** Parses the foreign hosts annotation into one entry per address. Invalid entries are skipped. */

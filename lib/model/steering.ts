@@ -1,6 +1,7 @@
 /** Which Services avoidDeadNodes covers, and what a speaker reports about it in its Lease. */
 import { hasOptedOutOfMarking } from "./dead-nodes.ts";
-import { asText, fields, items, parseJson, texts } from "./decode.ts";
+import { asText, fields, items, texts } from "./decode.ts";
+import { parseCurrentReport } from "./lease-report.ts";
 import type { ObjectMeta } from "./meta.ts";
 import type { Service } from "./service.ts";
 
@@ -38,8 +39,8 @@ export function readSteeringReport(lease: {
   readonly instance: string;
 }): SteeringReport | undefined {
   const { meta, instance } = lease;
-  const report = fields(parseJson(meta.annotations[STEERING_ANNOTATION] ?? "{}"));
-  if (report["instance"] !== instance) return undefined;
+  const report = parseCurrentReport(meta.annotations[STEERING_ANNOTATION], instance);
+  if (report === undefined) return undefined;
   const deadNodes = items(report["deadNodes"])
     .map(fields)
     .map(({ node, renewTime, addresses }) => ({

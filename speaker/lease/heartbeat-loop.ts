@@ -1,7 +1,12 @@
 /** Connects the heartbeat's state machine to the API server, and reports its events to the speaker. */
 import { LeaseLoop, type LeaseLoopDeps } from "../../lib/kube/lease-loop.ts";
 import { fields, type Json } from "../../lib/model/decode.ts";
-import { parseSpeakerLease, type SpeakerLease, type SpeakerNodeInfo } from "../../lib/model/speaker-lease.ts";
+import {
+  parseSpeakerLease,
+  type ReportKind,
+  type SpeakerLease,
+  type SpeakerNodeInfo,
+} from "../../lib/model/speaker-lease.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { counter, histogram } from "../../lib/runtime/metrics.ts";
 import { type Random, randomSeed } from "../../lib/runtime/random.ts";
@@ -88,29 +93,9 @@ export class Heartbeat {
     this.#loop.post({ type: "node-info", nodeInfo: { ...nodeInfo, ...this.#extraInfo } });
   }
 
-  /** Takes the serialised BgpReport. */
-  setBgpReport(bgpReport: string): void {
-    this.#addInfo({ bgpReport });
-  }
-
-  /** Takes the serialised NftablesReport. */
-  setNftablesReport(nftablesReport: string): void {
-    this.#addInfo({ nftablesReport });
-  }
-
-  /** Takes the serialised SteeringReport. */
-  setSteeringReport(steeringReport: string): void {
-    this.#addInfo({ steeringReport });
-  }
-
-  /** Takes the value of IPV6_PREFIXES_ANNOTATION. */
-  setIpv6PrefixReport(ipv6PrefixReport: string): void {
-    this.#addInfo({ ipv6PrefixReport });
-  }
-
-  /** Takes the value of DHCP_REPORTS_ANNOTATION. */
-  setDhcpReports(dhcpReports: string): void {
-    this.#addInfo({ dhcpReports });
+  /** Publishes a feature's serialised report. */
+  setReport(kind: ReportKind, text: string): void {
+    this.#addInfo({ reports: { ...this.#extraInfo.reports, [kind]: text } });
   }
 
   /** Sets whether this process has ever found kube-proxy running. */

@@ -2,7 +2,8 @@
  * What a speaker reports about BGP in its Lease. The controller turns the reports into the status of BGPPeers and
  * VirtualIPs, so that those objects have one writer however many nodes there are.
  */
-import { asBoolean, asInteger, asText, fields, items, parseJson, texts } from "../decode.ts";
+import { asBoolean, asInteger, asText, fields, items, texts } from "../decode.ts";
+import { parseCurrentReport } from "../lease-report.ts";
 import { type AddressSet, formatAddressSet, parseAddressSet } from "./address-set.ts";
 
 /** A speaker writes the annotation from the time that it first sees a BGPPeer or a VirtualIP with a `bgp` block. */
@@ -65,8 +66,8 @@ export function serializeBgpReport(report: BgpReport): string {
  * @param text The value of BGP_ANNOTATION.
  */
 export function parseBgpReport(text: string | undefined, instance: string): BgpReport | undefined {
-  const report = fields(parseJson(text ?? "{}"));
-  if (instance === "" || report["instance"] !== instance) return undefined;
+  const report = parseCurrentReport(text, instance);
+  if (report === undefined) return undefined;
   return {
     instance,
     rank: asInteger(report["rank"]),

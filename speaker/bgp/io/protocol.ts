@@ -17,6 +17,6 @@ export function createBgpProtocol(context: ProtocolContext): BgpSpeaker {
     createEngine: (onChange, internalIps) => createBgpEngine({ node, internalIps, clock, log, onChange }),
     readGateways: () => listDefaultGateways(readRouteTable()),
     readLease: () => heartbeat.lease,
-    onReport: (report) => heartbeat.setBgpReport(report),
+    onReport: (report) => heartbeat.setReport("bgp", report),
   });
 }

@@ -15,6 +15,6 @@ export function createDhcpProtocol(context: ProtocolContext, layer2: Layer2Sourc
     layer2,
     hasVirtualIp: (address) => watches.hasVirtualIp(address),
     openSocket: openDhcpSocket,
-    onReports: (reports) => heartbeat.setDhcpReports(reports),
+    onReports: (reports) => heartbeat.setReport("dhcp", reports),
   });
 }

@@ -13,6 +13,6 @@ export function createIpv6PrefixProtocol(context: ProtocolContext, layer2: Layer
     log,
     layer2,
     openSocket: openRouterSocket,
-    onReport: (report) => heartbeat.setIpv6PrefixReport(report),
+    onReport: (report) => heartbeat.setReport("ipv6-prefixes", report),
   });
 }

@@ -4,8 +4,8 @@
  */
 import { type Ip, parseIp } from "../../../lib/address/ip.ts";
 import { DHCP_REPORTS_ANNOTATION, type DhcpPoolRequest } from "../../../lib/model/dhcp.ts";
+import { parseCurrentReport } from "../../../lib/model/lease-report.ts";
 import { matchesSelector } from "../../../lib/model/selector.ts";
-import { currentReportJson } from "../../../lib/model/speaker-lease.ts";
 import { ANY_ENDPOINT } from "../../eligibility/endpoints.ts";
 import {
   interfacesForAddress,
@@ -92,5 +92,5 @@ function interfacesOf({ node, interfaces, peers, peerLeases }: SpeakerState, nam
 /** While a pool has `dhcp`, every speaker that has a DHCP client reports, if only an empty list. */
 function hasDhcpClient({ peerLeases }: SpeakerState, node: string): boolean {
   const lease = peerLeases.peers.get(node)?.lease;
-  return currentReportJson(lease?.meta.annotations[DHCP_REPORTS_ANNOTATION], lease?.instance ?? "") !== "";
+  return parseCurrentReport(lease?.meta.annotations[DHCP_REPORTS_ANNOTATION], lease?.instance ?? "") !== undefined;
 }

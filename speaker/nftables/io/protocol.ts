@@ -38,7 +38,7 @@ export function createNftablesProtocol(context: ProtocolContext, layer2: Layer2S
     checkCrd: () => checkCrds(api, [VIRTUAL_IP_CRD_FOR_NFTABLES]),
     readLayer2: () => layer2.state,
     readHost: () => ({ links: layer2.links, proxy: proxy.presence(), isTcpLoose: readTcpLoose() }),
-    onReport: (report) => heartbeat.setNftablesReport(report),
+    onReport: (report) => heartbeat.setReport("nftables", report),
   });
   layer2.onStep(() => keeper.onLayer2Step());
   return keeper;
@@ -57,7 +57,7 @@ export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2S
     readLayer2: () => layer2.state,
     readHost: () => ({ links: layer2.links, proxy: proxy.presence() }),
     setWorking: (isWorking) => layer2.setAvoidsDeadNodes(isWorking),
-    onReport: (report) => heartbeat.setSteeringReport(report),
+    onReport: (report) => heartbeat.setReport("steering", report),
   });
   layer2.onStep(() => steering.onLayer2Step());
   return steering;

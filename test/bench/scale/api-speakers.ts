@@ -66,7 +66,7 @@ class BenchSpeaker {
     this.#leaseOwner = new LeaseOwner(common);
     this.#heartbeat = new Heartbeat({ ...common, leaseSeconds: 10, onEvent: (event) => this.#onHeartbeatEvent(event) });
     this.#heartbeat.setNodeInfo(nodeInfoOf(index));
-    this.#heartbeat.setBgpReport(bgpReportOf(instance));
+    this.#heartbeat.setReport("bgp", bgpReportOf(instance));
     this.#membership = new Layer2Membership({
       ...common,
       post: (event) => event.type === "synced" && this.#heartbeat.start(),
