@@ -25,12 +25,7 @@ import {
 import { type NodeObjectInfo, toNodeObjectInfo } from "./eligibility/node.ts";
 
 export type NodeWatchEvent =
-  | {
-      readonly type: "node";
-      readonly name: string;
-      readonly node: NodeObjectInfo | undefined;
-      readonly internalIps?: readonly string[] | undefined;
-    }
+  | { readonly type: "node"; readonly name: string; readonly node: NodeObjectInfo | undefined }
   /** The addresses that the controller will allocate next, so that speakers can check that they are unused. */
   | { readonly type: "next-addresses"; readonly next: readonly NextAddresses[] }
   /** Whether markPodsNotReady is working, for which the death of any peer must be detected, not only of a holder. */
@@ -60,7 +55,6 @@ export interface NodeWatchOptions {
 
 interface CachedNode {
   readonly info: NodeObjectInfo;
-  readonly internalIps: readonly string[];
   readonly logLevel: string | undefined;
 }
 
@@ -180,7 +174,7 @@ export class NodeWatches {
 
   #reportNode(name: string): void {
     const node = this.#current.nodes.get(name);
-    this.#options.post({ type: "node", name, node: node?.info, internalIps: node?.internalIps });
+    this.#options.post({ type: "node", name, node: node?.info });
     this.#options.onLogLevel(name, node?.logLevel);
   }
 
@@ -218,8 +212,7 @@ function parseControllerLease(raw: Json): ControllerLease | undefined {
 function parseCachedNode(raw: Json): CachedNode | undefined {
   const node = parseNode(raw);
   if (node === undefined) return undefined;
-  const internalIps = node.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
-  return { info: toNodeObjectInfo(node), internalIps, logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
+  return { info: toNodeObjectInfo(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
 }
 
 function stopInformers(scoped: ScopedInformers | undefined): void {

@@ -1,6 +1,6 @@
 /** The parts of EndpointSlices and Nodes that marking pods needs. */
 import { parseIp } from "../../lib/address/ip.ts";
-import { asBoolean, asInteger, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
+import { asBoolean, asText, fields, items, type Json, parseMeta } from "../../lib/model/decode.ts";
 import { SERVICE_NAME_LABEL } from "../../lib/model/endpoint-slice.ts";
 import { parseNode } from "../../lib/model/node.ts";
 
@@ -55,19 +55,16 @@ export interface NodeStatus {
   readonly kubelet: { readonly host: string; readonly port: number } | undefined;
 }
 
-const DEFAULT_KUBELET_PORT = 10_250;
-
 export function parseNodeStatus(raw: Json): NodeStatus | undefined {
   const node = parseNode(raw);
   if (node === undefined) return undefined;
-  const { nodeInfo, daemonEndpoints } = fields(fields(raw)["status"]);
+  const { nodeInfo } = fields(fields(raw)["status"]);
   const ips = node.addresses.filter(({ address }) => parseIp(address).ok);
   const host = (ips.find(({ type }) => type === "InternalIP") ?? ips[0])?.address;
-  const port = asInteger(fields(fields(daemonEndpoints)["kubeletEndpoint"])["Port"]) || DEFAULT_KUBELET_PORT;
   return {
     name: node.meta.name,
     ready: node.ready,
     bootId: asText(fields(nodeInfo)["bootID"]) ?? "",
-    kubelet: host === undefined ? undefined : { host, port },
+    kubelet: host === undefined ? undefined : { host, port: node.kubeletPort },
   };
 }

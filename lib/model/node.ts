@@ -1,5 +1,5 @@
 import { findCondition, parseConditions } from "./conditions.ts";
-import { asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
+import { asInteger, asText, fields, items, type Json, parseMeta, textMap, texts } from "./decode.ts";
 import type { Labels, ObjectMeta } from "./meta.ts";
 
 /** Marks a Node that load balancers should not use (KEP-1143). Installers set it on control plane nodes. */
@@ -18,6 +18,8 @@ export const DRAINED_ANNOTATION = "berth.dev/drained";
 /** Sets the log level of Berth's programs on this node. Without it, their log level flag applies. */
 export const LOG_LEVEL_ANNOTATION = "berth.dev/log-level";
 
+const DEFAULT_KUBELET_PORT = 10_250;
+
 /** The parts of a core/v1 Node that decide whether it may announce addresses. */
 export interface Node {
   readonly meta: ObjectMeta;
@@ -28,6 +30,7 @@ export interface Node {
   readonly networkUnavailable: boolean;
   /** status.addresses, unparsed: the type (InternalIP, Hostname, …) and the address. */
   readonly addresses: readonly { readonly type: string; readonly address: string }[];
+  readonly kubeletPort: number;
 }
 
 export function parseNode(raw: Json): Node | undefined {
@@ -35,6 +38,7 @@ export function parseNode(raw: Json): Node | undefined {
   if (meta === undefined) return undefined;
   const status = fields(fields(raw)["status"]);
   const conditions = parseConditions(status["conditions"]);
+  const kubeletEndpoint = fields(fields(status["daemonEndpoints"])["kubeletEndpoint"]);
   const isTrue = (type: string) =>
     conditions.some((condition) => condition.type === type && condition.status === "True");
   return {
@@ -50,6 +54,7 @@ export function parseNode(raw: Json): Node | undefined {
       type: asText(fields(item)["type"]) ?? "",
       address: asText(fields(item)["address"]) ?? "",
     })),
+    kubeletPort: asInteger(kubeletEndpoint["Port"]) || DEFAULT_KUBELET_PORT,
   };
 }
 

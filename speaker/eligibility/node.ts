@@ -25,6 +25,9 @@ export interface NodeObjectInfo {
   readonly drained: boolean;
   /** The node has the taint node.kubernetes.io/out-of-service. */
   readonly outOfService: boolean;
+  /** The addresses of type InternalIP, unparsed. */
+  readonly internalIps: readonly string[];
+  readonly kubeletPort: number;
 }
 
 export function toNodeObjectInfo(node: Node): NodeObjectInfo {
@@ -36,6 +39,8 @@ export function toNodeObjectInfo(node: Node): NodeObjectInfo {
     excluded: isExcluded(node),
     drained: isDrained(node),
     outOfService: isOutOfService(node),
+    internalIps: node.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address),
+    kubeletPort: node.kubeletPort,
   };
 }
 

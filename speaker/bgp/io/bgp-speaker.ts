@@ -62,7 +62,6 @@ export class BgpSpeaker implements Protocol {
   readonly #pacerTimer: WakeTimer;
   #paced: ResetStep | undefined;
   #node: OwnNode;
-  #internalIps: readonly string[] = [];
   #cancelAgentTimer = (): void => {};
   /** Created when the first BGPPeer or BGP address appears. Until then, BGP does no work and reports nothing. */
   #engine: BgpEngine | undefined;
@@ -170,7 +169,6 @@ export class BgpSpeaker implements Protocol {
       case "node":
         if (event.name !== this.#node.name) return false;
         this.#setNodeInfo(event.node);
-        this.#internalIps = event.internalIps ?? [];
         return true;
       case "synced":
         this.#isSynced = true;
@@ -220,7 +218,7 @@ export class BgpSpeaker implements Protocol {
         this.#publishReport();
         this.#scheduleUpdate();
       },
-      () => this.#internalIps,
+      () => this.#node.info?.internalIps ?? [],
     );
     const inputs = { peers, plan: this.#sessionPlan, sessions: this.#sessions, handedOver: this.#handedOver };
     const paced = this.#pacer.step(inputs, now);

@@ -80,6 +80,8 @@ export class MeasuredSpeaker {
       excluded: false,
       drained,
       outOfService: false,
+      internalIps: [],
+      kubeletPort: 10_250,
     };
     this.#speaker.onWatchEvent({ type: "node", name: NODE, node: { labels: { role: "worker", ...labels }, ...flags } });
     return settle();

@@ -90,11 +90,13 @@ test("parses a Node", () => {
         { type: "NetworkUnavailable", status: "True" },
       ],
       addresses: [{ type: "InternalIP", address: "10.0.0.11" }],
+      daemonEndpoints: { kubeletEndpoint: { Port: 11_250 } },
     },
   });
   expect(node).toMatchObject({
     ready: false,
     networkUnavailable: true,
+    kubeletPort: 11_250,
     addresses: [{ type: "InternalIP", address: "10.0.0.11" }],
   });
   expect(node && [isExcluded(node), isOutOfService(node)]).toEqual([true, true]);
@@ -102,7 +104,7 @@ test("parses a Node", () => {
   const includedNode = parseNode({ metadata: { name: "n3", labels: included } });
   expect(includedNode && isExcluded(includedNode)).toBe(false);
   const plain = parseNode({ metadata: { name: "n2" }, status: { conditions: [{ type: "Ready", status: "True" }] } });
-  expect(plain).toMatchObject({ ready: true, networkUnavailable: false });
+  expect(plain).toMatchObject({ ready: true, networkUnavailable: false, kubeletPort: 10_250 });
   expect(plain && [isExcluded(plain), isOutOfService(plain)]).toEqual([false, false]);
 });
 

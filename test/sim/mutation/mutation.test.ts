@@ -201,7 +201,7 @@ describe("each invariant fails under a mutation", () => {
       input: (input, name) => {
         if (input.type !== "lease") return [input];
         const node = nodeObject({ outOfService: toggles++ % 7 === 0 });
-        return [input, { type: "node", name, node, internalIps: undefined }];
+        return [input, { type: "node", name, node }];
       },
     };
     const { violations } = randomRun({ seed: 1, nodes: 3, addresses: 6, faults: 0, mutation });

@@ -46,6 +46,8 @@ export function nodeObject(changes: Partial<NodeObjectInfo> = {}): NodeObjectInf
     excluded: false,
     drained: false,
     outOfService: false,
+    internalIps: [],
+    kubeletPort: 10_250,
     ...changes,
   };
 }

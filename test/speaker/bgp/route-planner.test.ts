@@ -55,6 +55,8 @@ test.each([1, 2, 3])("after any changes, the plan equals that of a new planner (
         agentNotReady: false,
         excluded: false,
         outOfService: false,
+        internalIps: [],
+        kubeletPort: 10_250,
       };
       node = { ...node, info: { labels, drained: random() < 0.3, ...flags } };
     },

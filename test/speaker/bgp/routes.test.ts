@@ -31,6 +31,8 @@ function plan(routes: readonly JsonObject[], setup: Setup = {}): RoutePlan {
     excluded: false,
     drained,
     outOfService: false,
+    internalIps: [],
+    kubeletPort: 10_250,
   };
   const slices = (["IPv4", "IPv6"] as const).map((addressType) => ({
     service: "ns/web",

@@ -18,6 +18,8 @@ export const HEALTHY: NodeObjectInfo = {
   excluded: false,
   drained: false,
   outOfService: false,
+  internalIps: [],
+  kubeletPort: 10_250,
 };
 
 /** @param ranks The rank of each node that has a session. */

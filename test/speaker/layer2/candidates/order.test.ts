@@ -50,6 +50,8 @@ function node(name: string, changes: Changes = {}): ClusterNode {
     excluded: false,
     drained: false,
     outOfService: false,
+    internalIps: [],
+    kubeletPort: 10_250,
   };
   const interfaces = withParsedSubnets(changes.interfaces ?? [eth0]);
   const speaker: SpeakerStatus = {

@@ -56,7 +56,11 @@ function targetsByNode(
       excluded: false,
       drained: false,
     };
-    return { name, node: { ...defaults, outOfService: false, ...cluster.objects?.[name] }, speaker };
+    return {
+      name,
+      node: { ...defaults, outOfService: false, internalIps: [], kubeletPort: 10_250, ...cluster.objects?.[name] },
+      speaker,
+    };
   });
   const segmentOf = (node: string) => cluster.segments?.[node as Name];
   const of = (node: Name) => selectScanTargets(pools, { node, interfaces: interfacesOf(node), segmentOf }, nodes);
