@@ -17,6 +17,7 @@ import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts"
 import type { Input } from "../election/types.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
 import { onKubeletLease } from "../peers/cut-off.ts";
+import { inheritDeadNodes } from "../peers/dead-nodes.ts";
 import { keepPathsWithCarrier, pathKey, withoutPath } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
 import { onVerdict } from "../peers/verdicts.ts";
@@ -138,6 +139,8 @@ function markListenSetStale(batch: Batch): void {
 function onLease(batch: Batch, input: PeersInput, now: number): void {
   const { state, effects, wakeAt } = stepPeers(batch.state.peerLeases, input, now);
   batch.state = { ...batch.state, peerLeases: state, peerLeasesWakeAt: wakeAt ?? Number.POSITIVE_INFINITY };
+  if (input.type === "lease" && input.lease.node === state.self)
+    batch.state = { ...batch.state, deadNodes: inheritDeadNodes(batch.state, input.lease) };
   // The only effect that `stepPeers` returns is a report that the Lease watch has stopped delivering events.
   if (effects.length > 0) requestRelist(batch, now);
 }

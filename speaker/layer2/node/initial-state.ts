@@ -51,6 +51,8 @@ export function initialSpeakerState(
     connectivity: new Map(),
     segments: {},
     verdicts: new Map(),
+    deadNodes: new Map(),
+    avoidedNodes: new Map(),
     brokenPaths: new Map(),
     scan: INITIAL_SCAN,
     probesAllPeers: false,

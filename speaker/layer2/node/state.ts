@@ -9,6 +9,7 @@
 import type { IpRange } from "../../../lib/address/range.ts";
 import type { SpeakerNodeInfo } from "../../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
+import type { AvoidedNodes } from "../../avoided-nodes.ts";
 import type { ServiceEndpoints } from "../../eligibility/endpoints.ts";
 import type { NodeObjectInfo } from "../../eligibility/node.ts";
 import type { Gateway } from "../../eligibility/uplink.ts";
@@ -25,6 +26,7 @@ import type { Effect, ReadResult, SpeakerView, WriteResult } from "../election/t
 import type { BrokenPaths } from "../peers/broken-paths.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
+import type { DeadNodes } from "../peers/dead-nodes.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { TableEntry } from "../responder/address-index.ts";
@@ -106,6 +108,9 @@ export interface SpeakerState {
   readonly segments: Readonly<Record<string, string>>;
   /** The failure detector's current verdicts. */
   readonly verdicts: Verdicts;
+  /** See peers/dead-nodes.ts. Steering reads only `avoidedNodes`. */
+  readonly deadNodes: DeadNodes;
+  readonly avoidedNodes: AvoidedNodes;
   /** See peers/broken-paths.ts. */
   readonly brokenPaths: BrokenPaths;
   /** The probing of the addresses that will be allocated next, to find hosts that already use them. */

@@ -15,7 +15,7 @@
  * lost probes and posts a verdict to this loop. ../peers/verdicts.ts checks the witnesses, and
  * ../election/holder-failure.ts decides when it is this node's turn. ../election/take-over.ts then starts announcing
  * and writes the record. The worker gets a new table, and ../worker/sender.ts sends the announcements. With
- * avoidDeadNodes, speaker/nftables/steering/ turns the same verdict into rules.
+ * avoidDeadNodes, ../peers/dead-nodes.ts finds the node dead by the same verdict, and speaker/nftables/ steers.
  */
 
 import { isWatchOutage } from "../../lease/peer-leases.ts";
@@ -25,6 +25,7 @@ import { isIdleStandby } from "../election/step.ts";
 import type { SpeakerView } from "../election/types.ts";
 import { refreshBrokenPaths } from "../peers/broken-paths.ts";
 import { keepExpiredPeers } from "../peers/cut-off.ts";
+import { judgePeers } from "../peers/dead-nodes.ts";
 import { buildMacOwners, evaluatePeers, mayPeersHaveChanged } from "../peers/peers.ts";
 import { evaluateVerdicts } from "../peers/verdicts.ts";
 import { applyInputs } from "./apply-inputs.ts";
@@ -44,6 +45,7 @@ export function stepSpeaker(before: SpeakerState, inputs: readonly SpeakerInput[
   state = evaluatePeerState(before, state, now);
   const placementUpdate = updatePlacements(step, state);
   state = updateSegmentNames(before, placementUpdate.state);
+  state = { ...state, ...judgePeers(state, now) };
   state = updateScanTargets(state, now);
   const nodeInfo = changedNodeInfo(before, state);
   const elected = electHolders(step, state, placementUpdate);

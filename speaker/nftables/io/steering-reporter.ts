@@ -5,8 +5,8 @@ import { STEERED_ADDRESSES_MAX, type SteeringReport } from "../../../lib/model/s
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
+import type { AvoidedNodes } from "../../avoided-nodes.ts";
 import { writeEvent } from "../../write-event.ts";
-import type { DeadNodes } from "../steering/dead-nodes.ts";
 import type { AffectedPort } from "../steering/plan.ts";
 import { addressSteered, featureWorking } from "./metrics.ts";
 import { warnAboutNode } from "./node-event.ts";
@@ -28,7 +28,7 @@ export interface SteeringReporterOptions {
 interface SteeringStatus {
   readonly isWorking: boolean;
   readonly problem: string | undefined;
-  readonly deadNodes: DeadNodes;
+  readonly deadNodes: AvoidedNodes;
   readonly steered: readonly AffectedPort[];
 }
 

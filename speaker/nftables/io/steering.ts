@@ -9,14 +9,12 @@
 import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
-import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
-import { readSteeringReport } from "../../../lib/model/steering.ts";
 import { checkPermissions } from "../../../lib/preflight/permissions.ts";
+import type { AvoidedNodes } from "../../avoided-nodes.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { Protocol } from "../../protocol.ts";
 import { recoverInformers, type WatchEvent, type Watches } from "../../watches.ts";
 import { MISSING_NET_ADMIN, steeringDataPlaneProblem } from "../problems.ts";
-import { type DeadNodes, nodesToAvoid, type PeerView, updateDeadNodes } from "../steering/dead-nodes.ts";
 import { type AffectedPort, findAffectedPorts, planDeletions, planRuleLifetimes, portKey } from "../steering/plan.ts";
 import { type ServiceSummary, summariseService } from "../steering/services.ts";
 import type { HostState } from "./keeper.ts";
@@ -29,7 +27,8 @@ const RECHECK_MS = 15_000;
 const MISSING_PERMISSION =
   "the speaker cannot list and watch Services. Apply deploy/optional/avoid-dead-nodes.yaml, or turn the setting off";
 
-export interface SteeringView extends PeerView {
+export interface SteeringView {
+  readonly avoidedNodes: AvoidedNodes;
   readonly apiUp: boolean;
   /** The addresses that this node announces. */
   readonly table: readonly { readonly address: string }[];
@@ -51,8 +50,7 @@ export class Steering implements Protocol {
   readonly #tables: Readonly<Record<4 | 6, SteeringTable>>;
   readonly #updates: UpdateLoop;
   readonly #reporter: SteeringReporter;
-  #deadNodes: DeadNodes = new Map();
-  #lastView: readonly unknown[] = [];
+  #lastView: Pick<SteeringView, "avoidedNodes" | "table"> | undefined;
   /** See `planRuleLifetimes`. */
   #ruleLifetimes: ReadonlyMap<string, number> = new Map();
   #holdsLease = false;
@@ -82,14 +80,6 @@ export class Steering implements Protocol {
     if (type === "endpoints") this.#updateIfAnyDead();
   }
 
-  /** A new process cannot declare a node failed that has never replied to it, so it inherits the previous one's. */
-  onOwnLease(lease: SpeakerLease): void {
-    if (this.#holdsLease || lease.instance === this.#options.instance || lease.instance === "") return;
-    const inherited = { instance: "", sinceMs: Number.NEGATIVE_INFINITY, isConfirmed: false };
-    for (const { node, renewTime } of readSteeringReport(lease)?.deadNodes ?? [])
-      if (!this.#deadNodes.has(node)) this.#deadNodes = new Map(this.#deadNodes).set(node, { renewTime, ...inherited });
-  }
-
   onHeartbeatEvent(event: HeartbeatEvent): void {
     recoverInformers(event, [this.#services]);
     if (event.type !== "acting" && event.type !== "handed-over" && event.type !== "lost") return;
@@ -102,13 +92,10 @@ export class Steering implements Protocol {
   }
 
   onLayer2Step(): void {
-    const view = this.#options.readLayer2();
-    const before = this.#deadNodes;
-    this.#deadNodes = updateDeadNodes(before, view, this.#options.clock.monotonicMs());
-    const parts = [view.table, view.peers];
-    if (this.#deadNodes !== before) void this.#updates.request();
-    else if (parts.some((part, index) => part !== this.#lastView[index])) this.#updateIfAnyDead();
-    this.#lastView = parts;
+    const { avoidedNodes, table } = this.#options.readLayer2();
+    if (avoidedNodes !== this.#lastView?.avoidedNodes) void this.#updates.request();
+    else if (table !== this.#lastView.table) this.#updateIfAnyDead();
+    this.#lastView = { avoidedNodes, table };
   }
 
   /** Renews the rules, which also restores them after a firewall reload. Resolves when they are up to date. */
@@ -119,7 +106,7 @@ export class Steering implements Protocol {
   }
 
   #updateIfAnyDead(): void {
-    if (this.#deadNodes.size > 0) void this.#updates.request();
+    if (this.#options.readLayer2().avoidedNodes.size > 0) void this.#updates.request();
   }
 
   async #checkPermission(): Promise<void> {
@@ -145,7 +132,7 @@ export class Steering implements Protocol {
     if (isWorking !== this.#isWorking) setWorking(isWorking);
     this.#isWorking = isWorking;
     const view = readLayer2();
-    const deadNodes = nodesToAvoid(isWorking ? this.#deadNodes : new Map(), view);
+    const deadNodes: AvoidedNodes = isWorking ? view.avoidedNodes : new Map();
     const ports = deadNodes.size === 0 ? [] : this.#findAffectedPorts(deadNodes, view);
     this.#ruleLifetimes = planRuleLifetimes(ports, this.#ruleLifetimes, clock.monotonicMs());
     const steered = ports.filter((port) => this.#ruleLifetimes.has(portKey(port)));
@@ -160,7 +147,7 @@ export class Steering implements Protocol {
     return this.#tables[4].check();
   }
 
-  #findAffectedPorts(deadNodes: DeadNodes, { table }: SteeringView): readonly AffectedPort[] {
+  #findAffectedPorts(deadNodes: AvoidedNodes, { table }: SteeringView): readonly AffectedPort[] {
     const held = new Set(table.map(({ address }) => address));
     const slicesOf = (service: string) => this.#options.watches.backendsOf(service);
     return findAffectedPorts({
@@ -172,7 +159,7 @@ export class Steering implements Protocol {
     });
   }
 
-  async #apply(ports: readonly AffectedPort[], steered: readonly AffectedPort[], deadNodes: DeadNodes) {
+  async #apply(ports: readonly AffectedPort[], steered: readonly AffectedPort[], deadNodes: AvoidedNodes) {
     const renews = this.#isRenewalDue;
     this.#isRenewalDue = false;
     const applied = ([4, 6] as const).map((family) => {

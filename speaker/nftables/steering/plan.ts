@@ -12,9 +12,9 @@
 import { type Family, formatIp, parseIp } from "../../../lib/address/ip.ts";
 import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import type { ServicePort } from "../../../lib/model/service.ts";
+import { type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { toDisjointRanges } from "../addresses.ts";
-import { type DeadNodes, isDead, PROXY_LAG_MS } from "./dead-nodes.ts";
 import type { ServiceSummary } from "./services.ts";
 
 interface Backend {
@@ -40,7 +40,7 @@ export interface AffectedPort {
 export interface SteeringInput {
   /** The addresses that this node announces. */
   readonly held: ReadonlySet<string>;
-  readonly deadNodes: DeadNodes;
+  readonly deadNodes: AvoidedNodes;
   /** The ports that have a rule; see `planRuleLifetimes`. */
   readonly ruleLifetimes: ReadonlyMap<string, number>;
   readonly services: readonly ServiceSummary[];
@@ -142,11 +142,11 @@ export function planRuleLifetimes(
  * The conntrack entries to delete, as keys for `isDoomed`. Deleting a UDP or unanswered entry only makes the next packet
  * choose a pod again, so that happens at once. Deleting any other resets its connection, and waits for a confirmation.
  */
-export function planDeletions(ports: readonly AffectedPort[], deadNodes: DeadNodes): ReadonlySet<string> {
+export function planDeletions(ports: readonly AffectedPort[], deadNodes: AvoidedNodes): ReadonlySet<string> {
   return new Set(
     ports.flatMap((port) =>
       port.dead.flatMap(({ ip, node }) => {
-        const kinds = deadNodes.get(node)?.isConfirmed === true ? ["harmless", "open"] : ["harmless"];
+        const kinds = deadNodes.get(node)?.state === "confirmed" ? ["harmless", "open"] : ["harmless"];
         return kinds.map((kind) => `${portKey(port)} ${ip} ${kind}`);
       }),
     ),

@@ -1,7 +1,7 @@
 /** Which nodes the speakers steer around with avoidDeadNodes. */
 import { describe, expect, test } from "@jest/globals";
+import { isDead } from "../../../speaker/avoided-nodes.ts";
 import { nodesMonitoredBy } from "../../../speaker/layer2/node/probe-plan.ts";
-import { isDead, nodesToAvoid } from "../../../speaker/nftables/steering/dead-nodes.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { allViolations, FOR_LONG_MS, firstSeeds, heldBy, runUntil, settledCluster } from "../fixtures.ts";
@@ -16,9 +16,9 @@ const settled = (options: Partial<ClusterOptions>) =>
 
 /** The nodes that a node's speaker avoids. With `onlyConfirmed`, those whose pods' connections it would reset. */
 function avoidedBy(cluster: Cluster, node: string, onlyConfirmed = false): readonly string[] {
-  return (cluster.processes.get(node) ?? []).flatMap(({ deadNodes, state }) =>
-    [...nodesToAvoid(deadNodes, state)]
-      .filter(([, dead]) => (onlyConfirmed ? dead.isConfirmed : isDead(dead)))
+  return (cluster.processes.get(node) ?? []).flatMap(({ state }) =>
+    [...state.avoidedNodes]
+      .filter(([, dead]) => (onlyConfirmed ? dead.state === "confirmed" : isDead(dead)))
       .map(([name]) => name),
   );
 }
@@ -156,7 +156,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
     cluster.setApiUp(false);
     for (const node of minority) injectFault(cluster, "partition", node, 12_000);
     cluster.run(13_000);
-    expect(cluster.processes.get("n1")?.[0]?.deadNodes.size).toBe(3);
+    expect(cluster.processes.get("n1")?.[0]?.state.deadNodes.size).toBe(3);
     // The others renew their Leases one by one, so for a moment fewer than half seem dead.
     cluster.setApiUp(true);
     expect(seenDuring(cluster, 10_000, () => minority.flatMap((node) => confirmedBy(cluster, node)))).toEqual([]);

@@ -1,6 +1,6 @@
 /** With a long `leaseSeconds`, only what waits for a Lease becomes slower. */
 import { expect, test } from "@jest/globals";
-import { isDead } from "../../../speaker/nftables/steering/dead-nodes.ts";
+import { isDead } from "../../../speaker/avoided-nodes.ts";
 import { longTest } from "../../long-test.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, runUntil, settledCluster } from "../fixtures.ts";
@@ -39,7 +39,7 @@ test.each<[number, boolean]>([
   cluster.run(1_000);
   const [successor = ""] = cluster.invariants.announcingNodes(ADDRESS);
   expect(others).toContain(successor);
-  expect(isDead(cluster.processes.get(successor)?.[0]?.deadNodes.get(holder))).toBe(true);
+  expect(isDead(cluster.processes.get(successor)?.[0]?.state.deadNodes.get(holder))).toBe(true);
 });
 
 test("two nodes without a gateway fail over once the holder has missed a renewal", () => {

@@ -7,7 +7,6 @@ import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
 import { Acknowledger } from "../../../speaker/layer2/worker/acknowledger.ts";
 import type { FromWorker } from "../../../speaker/layer2/worker/messages.ts";
 import type { HeartbeatEffect } from "../../../speaker/lease/heartbeat-types.ts";
-import { type DeadNodes, updateDeadNodes } from "../../../speaker/nftables/steering/dead-nodes.ts";
 import type { Link } from "../../../speaker/sockets/link.ts";
 import { checkAnnounceStarts } from "../invariants/announce-start.ts";
 import { checkWithdrawal } from "../invariants/withdrawal.ts";
@@ -44,8 +43,6 @@ export class SimProcess {
   readonly instance: string;
   readonly worker: SimWorker;
   state: SpeakerState;
-  /** What avoidDeadNodes concludes from the states so far. */
-  deadNodes: DeadNodes = new Map();
   dead = false;
   /** The process is stopped, or its machine is paused. */
   frozen = false;
@@ -217,7 +214,6 @@ export class SimProcess {
     const mutated = mutate === undefined ? inputs : inputs.flatMap((input) => mutate(input, this.node));
     const { state, effects, wakeAt } = stepSpeaker(before, mutated, now);
     this.state = state;
-    if (state.avoidsDeadNodes) this.deadNodes = updateDeadNodes(this.deadNodes, state, now);
     for (const message of checkAnnounceStarts(before, state, effects, this.worker.received, now))
       this.#options.onViolation(message);
     for (const effect of mutation.effect === undefined ? effects : effects.flatMap(mutation.effect))

@@ -1,7 +1,11 @@
 import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
-import { initialPeers, stepPeers } from "../../../speaker/lease/peer-leases.ts";
-import type { PeerView } from "../../../speaker/nftables/steering/dead-nodes.ts";
+import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
+import type { PeerView } from "../../../speaker/layer2/peers/dead-nodes.ts";
+import type { Peer } from "../../../speaker/layer2/peers/peers.ts";
+import type { EvaluatedVerdict } from "../../../speaker/layer2/peers/verdicts.ts";
+import { stepPeers } from "../../../speaker/lease/peer-leases.ts";
+import { nodeObject } from "../../sim/world/objects.ts";
 
 export const VIP = "10.0.0.200";
 export const VIP6 = "fd00::200";
@@ -16,14 +20,18 @@ export function lease(node: string, renewTime = "t0", annotations = {}, instance
   return parsed;
 }
 
+export function peer(name: string, isVoter = true, ready = true): Peer {
+  const node = nodeObject({ ready });
+  return { name, isVoter, node, speaker: undefined, lease: "fresh", segments: {}, leaseFingerprint: "" };
+}
+
 /** The view of n1, which reaches its peers on eth0 and last saw every Lease renewed at time 0. */
 export function healthyView(nodes = 3): PeerView {
   const names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
   const others = names.slice(1);
   const view = {
-    peers: new Map(others.map((name) => [name, { isVoter: true, node: { ready: true } }])),
-    peerLeases: initialPeers("n1", 0),
-    verdicts: new Map(),
+    ...initialSpeakerState("n1", "pod/1", 0),
+    peers: new Map(others.map((name) => [name, peer(name)])),
     reachedPaths: new Set(others.map((name) => `${name} eth0`)),
     listening: { interfaces: ["eth0", "eth1"] },
   };
@@ -39,7 +47,9 @@ export function withRenewal<View extends PeerView>(view: View, node: string, atM
 
 /** Adds a verdict that was first reported at 1,000 ms, 300 ms after the node's last reply. */
 export function withVerdict<View extends PeerView>(view: View, node: string, parts = {}, link = "eth0"): View {
-  const verdict = {
+  const verdict: EvaluatedVerdict = {
+    ...{ interface: link, instance: "old/1", addresses: new Set(), brokenPath: undefined },
+    ...{ voters: 3, reachableVoters: 2, reachableNonVoters: 0 },
     node,
     kind: "gone",
     actionable: true,

@@ -2,14 +2,15 @@ import type { SteeringReport } from "../../../lib/model/steering.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { fail, ok } from "../../../lib/runtime/result.ts";
+import { type Judgement, judgePeers } from "../../../speaker/layer2/peers/dead-nodes.ts";
 import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
-import { Steering, type SteeringOptions, type SteeringView } from "../../../speaker/nftables/io/steering.ts";
+import { Steering, type SteeringOptions } from "../../../speaker/nftables/io/steering.ts";
 import type { ConntrackEntry } from "../../../speaker/sockets/conntrack-messages.ts";
 import { FakeApi, FakeTime, settle } from "../../lib/kube/fakes.ts";
 import { LINKS } from "./fixtures.ts";
 import { healthyView, service, slice, VIP, withVerdict } from "./steering-fixtures.ts";
 
-export const HEALTHY: SteeringView = { ...healthyView(), apiUp: true, table: [{ address: VIP }] };
+export const HEALTHY = { ...healthyView(), apiUp: true, table: [{ address: VIP }] };
 export const GONE = withVerdict(HEALTHY, "n3");
 export const STILL_GONE = withVerdict(HEALTHY, "n3", { reportedMs: 6_000 });
 export const OPEN = { protocol: "tcp", address: VIP, port: 80, translatedTo: "10.3.0.1", hasSeenReply: true } as const;
@@ -27,6 +28,7 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
     ...{ view: HEALTHY, services: [service()], slices: [slice(["10.1.0.1 n1", "10.3.0.1 n3"])] },
     ...{ isPermitted: true, isUp: true, listsServices: true },
   };
+  const judgement: Judgement = { deadNodes: new Map(), avoidedNodes: new Map() };
   const seen = {
     reports: [] as SteeringReport[],
     events: [] as unknown[],
@@ -50,7 +52,7 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
       return 0;
     },
     watches: { backendsOf: () => cluster.slices, relistSlices: () => seen.lists.push("slices") },
-    readLayer2: () => cluster.view,
+    readLayer2: () => ({ ...cluster.view, ...judgement }),
     readHost: () => ({ links: LINKS, proxy: "present" }),
     setWorking: (isWorking) => seen.working.push(isWorking),
     onReport: (report) => seen.reports.push(JSON.parse(report)),
@@ -70,11 +72,15 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
       }
     }
   };
+  const step = (view: typeof HEALTHY): void => {
+    cluster.view = view;
+    Object.assign(judgement, judgePeers({ ...view, ...judgement }, time.monotonicMs()));
+    steering.onLayer2Step();
+  };
   /** Lets time pass, and then runs a step of the main loop with the view, and a poll. */
   const pollAfter = async (ms: number, view = cluster.view): Promise<void> => {
     await time.advance(ms);
-    cluster.view = view;
-    steering.onLayer2Step();
+    step(view);
     await steering.poll();
     await respond();
   };
@@ -84,7 +90,7 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
     steering.onHeartbeatEvent({ type: "acting" } as HeartbeatEvent);
     await pollAfter(0);
   };
-  return { steering, kernel, cluster, seen, start, pollAfter };
+  return { steering, kernel, cluster, judgement, seen, start, step, pollAfter };
 }
 
 /** A working speaker, with the records of its start cleared. */

@@ -9,7 +9,8 @@ import {
 import { summariseService } from "../../../speaker/nftables/steering/services.ts";
 import { service, slice, VIP, VIP6 } from "./steering-fixtures.ts";
 
-const deadNodes = (isConfirmed = false) => new Map([["n3", { renewTime: "", instance: "", sinceMs: 0, isConfirmed }]]);
+const deadNodes = (isConfirmed = false) =>
+  new Map([["n3", { renewTime: "", state: isConfirmed ? "confirmed" : "dead" } as const]]);
 const PODS = ["10.1.0.1 n1", "10.3.0.1 n3"];
 const DUAL_STACK = [slice(PODS), slice(["fd01:0::1 n1", "fd03::1 n3"])];
 const BOTH_ADDRESSES = [{ ip: VIP }, { ip: VIP6 }];

@@ -119,7 +119,7 @@ describe.each(FAMILIES)("IPv$family", ({ family, ip, vip, prefix, bits }) => {
   const NOT_STEERED = `${DEAD} ${prefix}${CLIENT}`;
 
   async function apply(ports: readonly AffectedPort[], isConfirmed = false): Promise<void> {
-    const deadNodes = new Map([[`n${DEAD}`, { renewTime: "", instance: "", sinceMs: 0, isConfirmed }]]);
+    const deadNodes = new Map([[`n${DEAD}`, { renewTime: "", state: isConfirmed ? "confirmed" : "dead" } as const]]);
     const deletions = [...planDeletions(ports, deadNodes)];
     expect(await call(speaker, { action: "apply", family, ports, deletions })).toBeUndefined();
   }

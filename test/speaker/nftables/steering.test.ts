@@ -1,8 +1,11 @@
 /** The class Steering, with a scripted API server, `nft` and conntrack. */
+
 import { describe, expect, test } from "@jest/globals";
 import { STEERING_ANNOTATION } from "../../../lib/model/steering.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
 import { ok } from "../../../lib/runtime/result.ts";
+import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
+import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
 import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
 import type { Steering } from "../../../speaker/nftables/io/steering.ts";
 import { LINKS, link } from "./fixtures.ts";
@@ -64,9 +67,8 @@ test("a node's death is steered around and reported, until its speaker is back",
 
 test("a verdict starts an update without waiting for the next poll", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const { steering, kernel, cluster } = await started({ onReport: (report) => report.includes("n3") && resolve() });
-  cluster.view = GONE;
-  steering.onLayer2Step();
+  const { kernel, step } = await started({ onReport: (report) => report.includes("n3") && resolve() });
+  step(GONE);
   await promise;
   expect(kernel.table).toContain(RULE);
 });
@@ -164,6 +166,13 @@ test("the event is sent once the API server is back", async () => {
 describe("when the speaker is replaced", () => {
   const report = JSON.stringify({ instance: "old/1", isWorking: true, problem: "", deadNodes: STEERED });
   const previous = lease("n1", "t0", { [STEERING_ANNOTATION]: report });
+  const inheritedWhile = (phase: "waiting" | "acting") => {
+    const inputs = [
+      { type: "own-lease", phase, adopted: false },
+      { type: "lease", input: { type: "lease", lease: previous } },
+    ] as const;
+    return { deadNodes: stepSpeaker(initialSpeakerState("n1", "pod/1", 0), inputs, 0).state.deadNodes };
+  };
 
   test.each(["handed-over", "lost"])("the old process leaves the kernel alone after the event %s", async (type) => {
     const { steering, kernel, pollAfter } = await started();
@@ -175,8 +184,8 @@ describe("when the speaker is replaced", () => {
   });
 
   test("the new process inherits the dead node once it holds the Lease, but resets no connection", async () => {
-    const { steering, kernel, seen, start, pollAfter } = setUp();
-    steering.onOwnLease(previous);
+    const { judgement, kernel, seen, start, pollAfter } = setUp();
+    Object.assign(judgement, inheritedWhile("waiting"));
     await pollAfter(0);
     expect(kernel.calls).toEqual([]);
     await start();
@@ -186,17 +195,17 @@ describe("when the speaker is replaced", () => {
   });
 
   test("a process that already holds the Lease inherits nothing from a late watch event", async () => {
-    const { steering, kernel, pollAfter } = await started();
-    steering.onOwnLease(previous);
+    const { judgement, kernel, pollAfter } = await started();
+    Object.assign(judgement, inheritedWhile("acting"));
     await pollAfter(0);
     expect(kernel.calls).toEqual([]);
   });
 
   test("the new process removes the rules for a node that has renewed its Lease since", async () => {
-    const { steering, kernel, cluster, start } = setUp();
+    const { judgement, kernel, cluster, start } = setUp();
     kernel.table = RULE;
     cluster.view = withRenewal(HEALTHY, "n3", 1);
-    steering.onOwnLease(previous);
+    Object.assign(judgement, inheritedWhile("waiting"));
     await start();
     expect([kernel.table, kernel.entries]).toEqual(["", [OPEN, UNANSWERED, TO_LIVE_POD]]);
   });

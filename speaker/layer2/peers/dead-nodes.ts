@@ -10,7 +10,14 @@
  * - A node that loses both the announcing network and the API server counts as dead, even if its pods use another
  *   network. Their connections are reset.
  */
+import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { readSteeringReport } from "../../../lib/model/steering.ts";
+import { type AvoidedNode, type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
 import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
+import type { OwnLease } from "../../lifecycle/shutdown.ts";
+import { pathKey } from "./path.ts";
+import type { Peers } from "./peers.ts";
+import type { EvaluatedVerdict, Verdicts } from "./verdicts.ts";
 
 /** A verdict that ends sooner was ended by a reply, not by its expiry, and no node reboots in that time. */
 const SHORT_OUTAGE_MS = 2_900;
@@ -21,52 +28,56 @@ const LAST_REPLY_SLACK_MS = 5_000;
  * come too late: a client on a LAN retransmits 6.6 s after the fault, and then not before 13 s.
  */
 const CONFIRM_MS = 3_100;
-/**
- * How long kube-proxy may go on using a pod that no longer runs. It usually takes a second. But if the dead node was a
- * server, kube-controller-manager may first have to be elected, and kube-proxy's watch hangs or backs off.
- */
-export const PROXY_LAG_MS = 60_000;
-
-interface Verdict {
-  readonly node: string;
-  readonly kind: string;
-  readonly actionable: boolean;
-  readonly sinceMs: number;
-  readonly reportedMs: number;
-  readonly lastReplyMs: number;
-}
 
 /** The parts of the main loop's state that show which nodes are dead. */
 export interface PeerView {
-  readonly peers: ReadonlyMap<
-    string,
-    { readonly isVoter: boolean; readonly node?: { readonly ready: boolean } | undefined }
-  >;
+  readonly peers: Peers;
   readonly peerLeases: PeersState;
-  /** Keyed by path, which is "NODE INTERFACE". */
-  readonly verdicts: ReadonlyMap<string, Verdict>;
+  readonly verdicts: Verdicts;
   /** The paths on which a peer has ever replied. */
   readonly reachedPaths: ReadonlySet<string>;
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
-export interface DeadNode {
-  /** These two are from its Lease when it died. */
-  readonly renewTime: string;
+interface DeadNode extends AvoidedNode {
+  /** From its Lease when it died. */
   readonly instance: string;
-  /** When a new speaker renewed the Lease. The node is then alive, but the rules that exist still avoid its pods. */
-  readonly restartedMs?: number;
   /** -Infinity if the previous speaker on this node found it dead. */
   readonly sinceMs: number;
-  /**
-   * It has not replied for so long that open connections to its pods are reset. This lapses with the verdict, since the
-   * node may be serving again long before it renews its Lease.
-   */
-  readonly isConfirmed: boolean;
+  /** When its state became "restarted". */
+  readonly restartedMs?: number;
 }
 
 /** By name. Bounded by the speakers' Leases, and the nodes that the previous speaker reported. */
 export type DeadNodes = ReadonlyMap<string, DeadNode>;
+
+export interface Judgement {
+  readonly deadNodes: DeadNodes;
+  readonly avoidedNodes: AvoidedNodes;
+}
+
+/** Each map stays the same object unless its content changes. */
+export function judgePeers(state: PeerView & Judgement, now: number): Judgement {
+  const deadNodes = updateDeadNodes(state.deadNodes, state, now);
+  return { deadNodes, avoidedNodes: keepIfEqual(state.avoidedNodes, nodesToAvoid(deadNodes, state)) };
+}
+
+/**
+ * A new process cannot declare a node failed that has never replied to it, so it inherits the dead nodes from the report
+ * in this node's Lease.
+ */
+export function inheritDeadNodes(
+  { deadNodes, ownLease, instance }: { deadNodes: DeadNodes; ownLease: OwnLease; instance: string },
+  lease: SpeakerLease,
+): DeadNodes {
+  if (ownLease.phase === "acting" || lease.instance === instance || lease.instance === "") return deadNodes;
+  const inherited = { state: "dead", instance: "", sinceMs: Number.NEGATIVE_INFINITY } as const;
+  const reported = readSteeringReport(lease)?.deadNodes ?? [];
+  return new Map<string, DeadNode>([
+    ...reported.map(({ node, renewTime }) => [node, { ...inherited, renewTime }] as const),
+    ...deadNodes,
+  ]);
+}
 
 /** Returns `before` if nothing changed. */
 export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number): DeadNodes {
@@ -83,17 +94,17 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
     if (peer?.present !== true || !verdict.actionable || mayBeAliveElsewhere(view, verdict, peer.changedMs, now))
       continue;
     const [known, { renewTime, instance }] = [after.get(node), peer.lease];
-    const dead = isDead(known) ? known : { renewTime, instance, sinceMs: reportedMs, isConfirmed: false };
+    const dead: DeadNode = known && isDead(known) ? known : { state: "dead", renewTime, instance, sinceMs: reportedMs };
     const hasLasted = reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
-    const confirms = !dead.isConfirmed && hasLasted && isGoneEverywhere(view, node);
-    after.set(node, confirms ? { ...dead, isConfirmed: true } : dead);
+    const confirms = dead.state === "dead" && hasLasted && isGoneEverywhere(view, node);
+    after.set(node, confirms ? { ...dead, state: "confirmed" } : dead);
   }
-  const isSame = after.size === before.size && after.entries().every(([node, dead]) => before.get(node) === dead);
-  return isSame ? before : after;
+  return keepIfEqual(before, after);
 }
 
-export function isDead(node: DeadNode | undefined): node is DeadNode {
-  return node !== undefined && node.restartedMs === undefined;
+function keepIfEqual<T>(before: ReadonlyMap<string, T>, after: ReadonlyMap<string, T>): ReadonlyMap<string, T> {
+  const isSame = after.size === before.size && after.entries().every(([node, value]) => before.get(node) === value);
+  return isSame ? before : after;
 }
 
 /** Returns undefined if the node's pods can be used again. */
@@ -103,19 +114,20 @@ function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: numbe
   if (peer?.present === false || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) return undefined;
   if (dead.restartedMs !== undefined) return now < dead.restartedMs + PROXY_LAG_MS ? dead : undefined;
   if (peer !== undefined && peer.lease.renewTime !== dead.renewTime)
-    return peer.lease.instance === dead.instance ? undefined : { ...dead, isConfirmed: false, restartedMs: now };
-  return dead.isConfirmed && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, isConfirmed: false } : dead;
+    return peer.lease.instance === dead.instance ? undefined : { ...dead, state: "restarted", restartedMs: now };
+  // A confirmation lapses with the verdict, since the node may be serving again long before it renews its Lease.
+  return dead.state === "confirmed" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
 }
 
 /** A verdict covers one interface. The node may reply on another, or renew its Lease through another. */
-function mayBeAliveElsewhere(view: PeerView, verdict: Verdict, renewedMs: number, now: number): boolean {
+function mayBeAliveElsewhere(view: PeerView, verdict: EvaluatedVerdict, renewedMs: number, now: number): boolean {
   if (hasMissedRenewal(view.peerLeases, verdict.node, now)) return false;
   if (renewedMs > Math.min(verdict.sinceMs, verdict.lastReplyMs + LAST_REPLY_SLACK_MS)) return true;
   return !isGoneEverywhere(view, verdict.node);
 }
 
 function isGoneEverywhere({ listening, reachedPaths, verdicts }: PeerView, node: string): boolean {
-  const paths = listening.interfaces.map((name) => `${node} ${name}`);
+  const paths = listening.interfaces.map((name) => pathKey(node, name));
   return paths.every((path) => !reachedPaths.has(path) || verdicts.get(path)?.kind === "gone");
 }
 
@@ -123,7 +135,8 @@ function isGoneEverywhere({ listening, reachedPaths, verdicts }: PeerView, node:
  * The dead nodes to steer around. There are none if more than half of the running nodes seem dead, since this node is
  * then more likely the one that is cut off. Nodes that are NotReady are left out of both counts.
  */
-export function nodesToAvoid(dead: DeadNodes, { peers, peerLeases }: PeerView): DeadNodes {
+export function nodesToAvoid(dead: AvoidedNodes, { peers, peerLeases }: PeerView): AvoidedNodes {
+  if (dead.size === 0) return dead;
   const known = new Map(dead.entries().filter(([node]) => peerLeases.peers.has(node)));
   const running = [...peers].filter(
     ([name, { isVoter, node }]) => node?.ready === true && (isVoter || known.has(name)),

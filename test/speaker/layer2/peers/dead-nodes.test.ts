@@ -1,12 +1,12 @@
 import { describe, expect, test } from "@jest/globals";
-import { stepPeers } from "../../../speaker/lease/peer-leases.ts";
 import {
   type DeadNodes,
   nodesToAvoid,
   type PeerView,
   updateDeadNodes,
-} from "../../../speaker/nftables/steering/dead-nodes.ts";
-import { healthyView, withRenewal, withVerdict } from "./steering-fixtures.ts";
+} from "../../../../speaker/layer2/peers/dead-nodes.ts";
+import { stepPeers } from "../../../../speaker/lease/peer-leases.ts";
+import { healthyView, peer, withRenewal, withVerdict } from "../../nftables/steering-fixtures.ts";
 
 const NONE: DeadNodes = new Map();
 const HEALTHY = healthyView();
@@ -21,7 +21,7 @@ const withoutLease = (view: PeerView) => ({
 
 describe("a node becomes dead", () => {
   test("with an actionable verdict that it is gone", () => {
-    expect([...DEAD]).toEqual([["n3", { renewTime: "t0", instance: "old/1", sinceMs: 1_000, isConfirmed: false }]]);
+    expect([...DEAD]).toEqual([["n3", { renewTime: "t0", instance: "old/1", sinceMs: 1_000, state: "dead" }]]);
     expect(updateDeadNodes(DEAD, GONE, 1_500)).toBe(DEAD);
   });
 
@@ -75,16 +75,18 @@ describe("a dead node", () => {
     [false, "a report that is not actionable", { reportedMs: 6_000, actionable: false }],
     [false, "a report soon after a reply", { reportedMs: 6_000, lastReplyMs: 5_000 }],
     [false, "an early report long after the last reply", { reportedMs: 2_000, lastReplyMs: -3_000 }],
-  ])("has isConfirmed %s after %s", (isConfirmed, _, verdict) => {
-    expect(updateDeadNodes(DEAD, withVerdict(HEALTHY, "n3", verdict), 6_000).get("n3")).toMatchObject({ isConfirmed });
+  ])("is confirmed (%s) after %s", (isConfirmed, _, verdict) => {
+    expect(updateDeadNodes(DEAD, withVerdict(HEALTHY, "n3", verdict), 6_000).get("n3")).toMatchObject({
+      state: isConfirmed ? "confirmed" : "dead",
+    });
   });
 });
 
 test("a confirmed node that renews with a new speaker is no longer confirmed, so its new connections stay", () => {
   const confirmed = updateDeadNodes(DEAD, withVerdict(HEALTHY, "n3", { reportedMs: 6_000 }), 6_000);
   const restarted = updateDeadNodes(confirmed, withRenewal(HEALTHY, "n3", 60_000, "new/1"), 60_000);
-  expect(confirmed.get("n3")).toMatchObject({ isConfirmed: true });
-  expect(restarted.get("n3")).toMatchObject({ isConfirmed: false, restartedMs: 60_000 });
+  expect(confirmed.get("n3")).toMatchObject({ state: "confirmed" });
+  expect(restarted.get("n3")).toMatchObject({ state: "restarted", restartedMs: 60_000 });
 });
 
 test("a node that misses its renewals is confirmed only while it is gone on every network", () => {
@@ -93,21 +95,18 @@ test("a node that misses its renewals is confirmed only while it is gone on ever
   let dead = DEAD;
   const confirmations = [onOne, onBoth, onOne].map((view) => {
     dead = updateDeadNodes(dead, view, 6_000);
-    return dead.get("n3")?.isConfirmed;
+    return dead.get("n3")?.state;
   });
-  expect(confirmations).toEqual([false, true, false]);
+  expect(confirmations).toEqual(["dead", "confirmed", "dead"]);
 });
 
 describe("nodesToAvoid", () => {
   const avoided = (view: PeerView, ...names: readonly string[]) => [
-    ...nodesToAvoid(
-      new Map(names.map((name) => [name, { renewTime: "t0", instance: "", sinceMs: 0, isConfirmed: false }])),
-      view,
-    ).keys(),
+    ...nodesToAvoid(new Map(names.map((name) => [name, { renewTime: "t0", state: "dead" }])), view).keys(),
   ];
   const withPeers = (view: PeerView, names: readonly string[], isVoter: boolean, ready: boolean) => ({
     ...view,
-    peers: new Map([...view.peers, ...names.map((name) => [name, { isVoter, node: { ready } }] as const)]),
+    peers: new Map([...view.peers, ...names.map((name) => [name, peer(name, isVoter, ready)] as const)]),
   });
 
   test.each([
