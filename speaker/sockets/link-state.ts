@@ -4,7 +4,7 @@
  */
 import { assertNever } from "../../lib/runtime/errors.ts";
 import type { Link, LinkAddress } from "./link.ts";
-import type { LinkMessage, NetlinkMessage } from "./netlink.ts";
+import type { AddressMessage, LinkMessage, NetlinkMessage } from "./netlink.ts";
 
 const IFF_UP = 0x1;
 const IFF_BROADCAST = 0x2;
@@ -48,7 +48,7 @@ export interface LinksState {
   readonly failovers: ReadonlyMap<number, number>;
   /** Links by index, and addresses by index and address. Bounded by what the kernel has. */
   readonly links: ReadonlyMap<number, Entry<LinkMessage>>;
-  readonly addresses: ReadonlyMap<string, Entry<LinkAddress & { readonly index: number }>>;
+  readonly addresses: ReadonlyMap<string, Entry<AddressMessage>>;
 }
 
 type LinksEffect = { readonly type: "dump-links" | "dump-addresses"; readonly sequence: number };
@@ -87,7 +87,7 @@ export function stepLinks(state: LinksState, input: LinksInput): LinksStep {
     case "link-gone":
       return { state: withoutLink(state, input.index), effects: [] };
     case "address": {
-      const entry = { value: { index: input.index, ...toLinkAddress(input) }, dump: state.dump };
+      const entry = { value: input, dump: state.dump };
       return { state: { ...state, addresses: new Map(state.addresses).set(addressKey(input), entry) }, effects: [] };
     }
     case "address-gone": {
@@ -206,7 +206,7 @@ function addressKey(message: {
   return `${message.index} ${message.address}/${message.prefixLength}`;
 }
 
-/** All links, sorted by index, with their addresses in string order. Returns undefined while a dump is in progress. */
+/** All links, sorted by index, with their addresses oldest first. Returns undefined while a dump is in progress. */
 export function listLinks(state: LinksState): readonly Link[] | undefined {
   if (state.phase !== "settled" || state.dump === 0) return undefined;
   const byIndex = Map.groupBy(state.addresses.values(), (entry) => entry.value.index);
@@ -241,7 +241,7 @@ function toLink(
   state: LinksState,
   link: LinkMessage,
   bonds: readonly (readonly string[])[],
-  addresses: readonly LinkAddress[],
+  addresses: readonly AddressMessage[],
 ): Link {
   const { index, name, altNames, mac, kind, flags } = link;
   const has = (flag: number) => (flags & flag) !== 0;
@@ -264,9 +264,7 @@ function toLink(
       !has(IFF_LOOPBACK) &&
       !has(IFF_POINTOPOINT) &&
       !has(IFF_NOARP),
-    addresses: addresses
-      .map(toLinkAddress)
-      .sort((left, right) => compareText(left.address, right.address) || left.prefixLength - right.prefixLength),
+    addresses: addresses.toSorted(oldestFirst).map(toLinkAddress),
   };
 }
 
@@ -287,6 +285,15 @@ function toLinkAddress({ address, prefixLength, metric, tentative, temporary }: 
     ...(tentative === true ? { tentative } : {}),
     ...(temporary === true ? { temporary } : {}),
   };
+}
+
+/** The order of a dump is no guide to age: it starts with the newest IPv6 address, and with IPv4 link scope. */
+function oldestFirst(left: AddressMessage, right: AddressMessage): number {
+  return (
+    left.createdCs - right.createdCs ||
+    compareText(left.address, right.address) ||
+    left.prefixLength - right.prefixLength
+  );
 }
 
 function compareText(left: string, right: string): number {

@@ -29,6 +29,7 @@ export interface Link {
   readonly kind: string;
   /** An Ethernet link (ARPHRD_ETHER) that supports broadcast and is not loopback, point-to-point or IFF_NOARP. */
   readonly broadcast: boolean;
+  /** Oldest first. */
   readonly addresses: readonly LinkAddress[];
 }
 

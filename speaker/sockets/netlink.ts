@@ -41,7 +41,7 @@ const IFLA = {
 };
 const IFLA_INFO_KIND = 1;
 const RTEXT_FILTER_SKIP_STATS = 8;
-const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, RT_PRIORITY: 9 };
+const IFA = { ADDRESS: 1, LOCAL: 2, CACHEINFO: 6, FLAGS: 8, RT_PRIORITY: 9 };
 /**
  * Applies to IPv6 only. For IPv4 the same bit is IFA_F_SECONDARY, and a secondary address is as permanent as the
  * primary.
@@ -78,12 +78,14 @@ export interface LinkMessage {
   readonly hasPathChanged: boolean;
 }
 
-interface AddressMessage {
+export interface AddressMessage {
   readonly type: "address" | "address-gone";
   readonly index: number;
   readonly address: string;
   readonly prefixLength: number;
   readonly metric: number;
+  /** When the address was added, in hundredths of a second since boot. Wraps after 497 days. */
+  readonly createdCs: number;
   readonly tentative?: true;
   readonly temporary?: true;
 }
@@ -224,6 +226,8 @@ function parseAddress(bytes: Uint8Array, view: DataView, gone: boolean): Result<
     address: formatIp(ipFromBytes(localAddress)),
     prefixLength: view.getUint8(17),
     metric: readUint32(attributes.value.get(IFA.RT_PRIORITY)),
+    // The field cstamp of struct ifa_cacheinfo.
+    createdCs: readUint32(attributes.value.get(IFA.CACHEINFO)?.subarray(8, 12)),
     ...((flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED)) === 0 ? {} : { tentative: true }),
     ...(localAddress.length === 16 && (flags & IFA_F_TEMPORARY) !== 0 ? { temporary: true } : {}),
   });

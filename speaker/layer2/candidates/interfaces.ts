@@ -58,12 +58,15 @@ const LINK_LOCAL_6: IpRange = parseRangeOrThrow("fe80::/10");
  * Two kinds probably do not work, judging by the kernel's source. An ipvlan passes traffic for Service addresses to its
  * parent interface, and a VLAN with `reorder_hdr off` keeps the tag in the frame.
  */
-export function usableInterfaces(links: readonly Link[]): readonly InterfaceInfo[] {
+export function usableInterfaces(
+  links: readonly Link[],
+  internalIps: readonly string[] = [],
+): readonly InterfaceInfo[] {
   return links
     .filter((link) => link.broadcast && link.master === "" && link.mac !== "" && !isPodInterface(link))
     .map((link) => ({ link, metric: lowestRouteMetric(link) }))
     .sort((left, right) => left.metric - right.metric || left.link.index - right.link.index)
-    .map(({ link }) => toInterfaceInfo(link));
+    .map(({ link }) => toInterfaceInfo(link, internalIps));
 }
 
 /**
@@ -102,17 +105,30 @@ function definesSubnet({ address, prefixLength }: LinkAddress): boolean {
 }
 
 /**
+ * Peers probe a node at one address per interface and family. If that were a floating address, such as kube-vip's or
+ * keepalived's, the node would seem dead when it moves. So the Node's InternalIP comes first, and a /32 or /128, which
+ * those programs add by default, comes last. Otherwise the oldest address wins, which is the primary one of its subnet.
+ */
+function mostStableFirst(addresses: readonly LinkAddress[], internalIps: readonly string[]): readonly LinkAddress[] {
+  const rank = ({ address, prefixLength }: LinkAddress): number => {
+    if (internalIps.includes(address)) return 0;
+    return prefixLength < (address.includes(":") ? 128 : 32) ? 1 : 2;
+  };
+  return addresses.toSorted((left, right) => rank(left) - rank(right));
+}
+
+/**
  * Includes every configured address, even a tentative or deprecated one. Addresses become tentative whenever carrier
  * returns, because duplicate address detection reruns, and the kernel replies for a deprecated address like any other
  * (keepalived adds its IPv6 addresses as deprecated). Only temporary (IPv6 privacy) addresses are left out: they rotate
  * by themselves, and each change would cost a Lease write and an update on every node.
  */
-function toInterfaceInfo(link: Link): InterfaceInfo {
+function toInterfaceInfo(link: Link, internalIps: readonly string[]): InterfaceInfo {
   const subnets = new Set<string>();
   const permanent = new Set<string>();
   let linkLocal = "";
   let address4 = "";
-  for (const linkAddress of link.addresses) {
+  for (const linkAddress of mostStableFirst(link.addresses, internalIps)) {
     const ip = parseIp(linkAddress.address);
     if (!ip.ok) continue;
     if (rangeContains(LINK_LOCAL_6, ip.value)) linkLocal ||= linkAddress.address;

@@ -42,6 +42,8 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
   };
   for (const input of inputs) applyInput(batch, input, now);
   storeWatchedObjects(batch, before, inputs);
+  if (batch.state.linksLoaded && ownInternalIps(batch.state).join() !== ownInternalIps(before).join())
+    onLinks(batch, batch.state.links);
   updateKernelAddresses(batch, before);
   // Run the timer that checks peers' Leases if it is due. A Lease update in this batch may have postponed the timer,
   // but it must still fire if it was already due.
@@ -174,7 +176,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;
   switch (message.type) {
     case "links":
-      onLinks(batch, message);
+      onLinks(batch, message.links);
       return;
     case "applied":
       onTableApplied(batch, message.generation);
@@ -239,19 +241,24 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   }
 }
 
-function onLinks(batch: Batch, message: Extract<FromWorker, { type: "links" }>): void {
+function ownInternalIps({ nodes, node }: SpeakerState): readonly string[] {
+  return nodes.get(node)?.internalIps ?? [];
+}
+
+function onLinks(batch: Batch, links: SpeakerState["links"]): void {
   const { state } = batch;
-  const linkInfo = usableInterfaces(message.links);
+  const linkInfo = usableInterfaces(links, ownInternalIps(state));
   const isUnchanged = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
   const interfaces = isUnchanged ? state.interfaces : withParsedSubnets(linkInfo);
   const sameSegmentPairs = retainValidPairs(state.sameSegmentPairs, state.interfaces, interfaces);
   const reachedPaths = reachedPathsWithCarrier(state.reachedPaths, interfaces);
   const verdicts = keepPathsWithCarrier(state.verdicts, interfaces);
   const brokenPaths = keepPathsWithCarrier(state.brokenPaths, interfaces);
-  const local = localAddresses(message.links);
+  const local = localAddresses(links);
   batch.state = {
     ...state,
     linksLoaded: true,
+    links,
     interfaces,
     sameSegmentPairs,
     reachedPaths,

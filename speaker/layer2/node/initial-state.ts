@@ -23,6 +23,7 @@ export function initialSpeakerState(
     apiUp: true,
     synced: false,
     linksLoaded: false,
+    links: [],
     shutdown: undefined,
     vips: new Map(),
     vipsByService: new Map(),

@@ -16,6 +16,7 @@ import type { Gateway } from "../../eligibility/uplink.ts";
 import type { ReversePathDrop } from "../../host/reverse-path.ts";
 import type { PeersInput, PeersState } from "../../lease/peer-leases.ts";
 import type { LeaseEvent, OwnLease, ShutdownEffect, ShutdownState } from "../../lifecycle/shutdown.ts";
+import type { Link } from "../../sockets/link.ts";
 import type { WatchEvent } from "../../watches.ts";
 import type { NodeInterface } from "../candidates/interfaces.ts";
 import type { Placement } from "../candidates/placement.ts";
@@ -48,6 +49,7 @@ export interface SpeakerState {
   readonly synced: boolean;
   /** The first list of links has arrived from rtnetlink. */
   readonly linksLoaded: boolean;
+  readonly links: readonly Link[];
   readonly shutdown: ShutdownState | undefined;
   /** The VirtualIPs by name. Bounded, like all maps here, by the number of API objects. */
   readonly vips: ReadonlyMap<string, VirtualIP>;

@@ -1,5 +1,5 @@
 /**
- * Prints the interface order and local routes that a speaker reads from the kernel in this namespace, as a JSON line on
+ * Prints the interfaces and local routes that a speaker reads from the kernel in this namespace, as a JSON line on
  * each change.
  */
 import { createInterface } from "node:readline";
@@ -9,6 +9,8 @@ import { Rtnetlink } from "../../../speaker/sockets/rtnetlink.ts";
 
 export interface KernelReport {
   readonly order?: string;
+  /** The addresses at which peers probe the first interface. */
+  readonly probedAt?: string;
   readonly localRoutes?: readonly string[];
 }
 
@@ -17,8 +19,9 @@ const links = new Rtnetlink();
 const kernel = new KernelReader((input) => {
   if (input.type === "local-routes") print({ localRoutes: input.networks });
   if (input.type !== "worker" || input.message.type !== "links") return;
-  const order = usableInterfaces(input.message.links).map((one) => one.name);
-  print({ order: order.join(" ") });
+  const interfaces = usableInterfaces(input.message.links);
+  const [first] = interfaces;
+  print({ order: interfaces.map((one) => one.name).join(" "), probedAt: `${first?.address4} ${first?.linkLocal}` });
 });
 setInterval(() => {
   const changed = links.drain();

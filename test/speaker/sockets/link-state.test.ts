@@ -22,9 +22,9 @@ const ETH0: Link = {
   kind: "veth",
   broadcast: true,
   addresses: [
+    { address: "fe80::ff:fe00:a", prefixLength: 64, metric: 0 },
     { address: "192.0.2.10", prefixLength: 24, metric: 100 },
     { address: "2001:db8::10", prefixLength: 64, metric: 0 },
-    { address: "fe80::ff:fe00:a", prefixLength: 64, metric: 0 },
   ],
 };
 
@@ -84,7 +84,7 @@ test("a VRF member is usable, but a bridge port is not", () => {
     { ...like, index: 4, name: "eth0", master: 2, kind: "" },
     { ...like, index: 5, name: "eth1", master: 3, kind: "" },
     { ...like, index: 6, name: "nk0", master: 0, kind: "netkit" },
-    { type: "address", index: 4, address: "10.0.0.1", prefixLength: 24, metric: 0 },
+    { type: "address", index: 4, address: "10.0.0.1", prefixLength: 24, metric: 0, createdCs: 0 },
   ];
   const done = [2, 3].map((sequence): LinksInput => ({ type: "done", sequence, interrupted: false }));
   const links = listLinks(replay(createLinks(), [resync, ...found, ...done]).state) ?? [];
@@ -100,7 +100,7 @@ test("a VRF member is usable, but a bridge port is not", () => {
 });
 
 describe("a recorded dump", () => {
-  test("gives the links with their addresses", () => {
+  test("gives the links with their addresses, oldest first", () => {
     expect(link(dumped, 2)).toEqual(ETH0);
     expect(
       listLinks(dumped)?.map(({ index, name, kind, master, carrier, broadcast }) => [
