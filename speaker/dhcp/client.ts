@@ -17,6 +17,7 @@ import {
   applyReply,
   createLeaseState,
   decline,
+  heldLease,
   isExpectedReply,
   isLastAttempt,
   type LeaseState,
@@ -28,7 +29,7 @@ import {
   updateRequest,
 } from "./lease.ts";
 import type { ClientMessage, ServerMessage } from "./packet.ts";
-import { type ClientInterface, grantAt, latestLease } from "./status.ts";
+import { type ClientInterface, grantAt } from "./status.ts";
 
 /** Renews 256 leases in 25 s after a take-over. */
 const MESSAGES_PER_SECOND = 10;
@@ -120,7 +121,10 @@ export function stepClient(before: ClientState, input: ClientInput, context: Cli
   const { now } = context;
   const state: Draft = { ...before, leases: new Map(before.leases), releases: new Map(before.releases) };
   const effects: ClientEffect[] = [];
-  if (input.type === "requests") applyRequests(state, input, now);
+  if (input.type === "requests") {
+    for (const { request } of input.own) restartIfRequestChanged(state, effects, request, context);
+    applyRequests(state, input, now);
+  }
   if (input.type === "reply" && expectsReply(state, input.interface, input.reply)) {
     const lease = applyReply(state.leases.get(input.reply.mac) as LeaseState, input.reply, draw(state), context);
     state.leases.set(input.reply.mac, lease);
@@ -133,6 +137,26 @@ export function stepClient(before: ClientState, input: ClientInput, context: Cli
     report(state, effects, now),
   );
   return { state, effects, wakeAt: Number.isFinite(wakeAt) ? wakeAt : undefined };
+}
+
+/**
+ * A server keeps a MAC at the address that it has leased to it. So if a pending Service requests another address, the
+ * unused lease is released first. One that the controller wants declined is left to `sendDeclines`.
+ */
+function restartIfRequestChanged(
+  state: Draft,
+  effects: ClientEffect[],
+  request: DhcpRequest,
+  { now, hasVirtualIp }: ClientContext,
+): void {
+  const { mac, requested } = request;
+  const known = state.leases.get(mac);
+  if (known === undefined || request.lease !== undefined || leaseToDecline({ ...known, request })) return;
+  const held = heldLease(known);
+  if (held === undefined || hasVirtualIp(held.address)) return;
+  if ([undefined, held.address, known.request.requested].includes(requested)) return;
+  send(state, effects, known.interface.name, giveUp(state, "release", mac, held), now);
+  state.leases.set(mac, { ...createLeaseState(request, known.interface, now), declined: known.declined });
 }
 
 function applyRequests(state: Draft, input: Extract<ClientInput, { type: "requests" }>, now: number): void {
@@ -148,15 +172,10 @@ function applyRequests(state: Draft, input: Extract<ClientInput, { type: "reques
     const lease = known ? updateRequest(known, request, iface, now) : createLeaseState(request, iface, now, inherited);
     state.leases.set(request.mac, hasReconnected ? reconfirm(lease, now) : lease);
   }
-  for (const [mac, { status, exchange, interface: iface }] of before) {
-    const { phase } = exchange;
-    // The server may already have granted the offer.
-    const held =
-      phase.name === "request"
-        ? { address: phase.address, server: phase.server, seconds: 0 }
-        : status.grant && latestLease(status.grant);
+  for (const [mac, lease] of before) {
+    const held = heldLease(lease);
     if (held !== undefined && !listed.has(mac))
-      state.releases.set(mac, { interface: iface.name, lease: held, untilMs: now + RELEASE_WAIT_MS });
+      state.releases.set(mac, { interface: lease.interface.name, lease: held, untilMs: now + RELEASE_WAIT_MS });
   }
   for (const mac of listed) state.releases.delete(mac);
 }

@@ -262,6 +262,12 @@ function findProblem({ type, address, server, seconds }: ServerMessage, iface: C
   return type === "ack" && seconds < LEASE_MIN_SECONDS ? `it lasts less than ${LEASE_MIN_SECONDS} s` : undefined;
 }
 
+/** The lease that a server may have for this client. It may already have granted a REQUEST that awaits its reply. */
+export function heldLease({ status, exchange: { phase } }: LeaseState): DhcpLease | undefined {
+  if (phase.name === "request") return { address: phase.address, server: phase.server, seconds: 0 };
+  return status.grant && latestLease(status.grant);
+}
+
 /** The lease that the controller has asked this client to decline. */
 export function leaseToDecline({ request, declined, status: { grant } }: LeaseState): DhcpLease | undefined {
   const isGranted = grant !== undefined && (grant.extension ?? grant).end !== undefined;
