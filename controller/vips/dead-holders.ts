@@ -30,6 +30,7 @@ import {
   withCondition,
 } from "../../lib/model/conditions.ts";
 import { DEFAULT_LEASE_SECONDS, missedRenewalMs } from "../../lib/model/lease-seconds.ts";
+import type { NodeAddressList } from "../../lib/model/node.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { speakerLeaseName } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
@@ -53,7 +54,7 @@ interface DeadHolderDeps extends LeaseReadDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly leases: Cache<LeaseSummary>;
-  readonly nodes: Cache<unknown>;
+  readonly nodes: Cache<NodeAddressList>;
   readonly services: Cache<Service>;
   readonly vips: Cache<VirtualIP>;
   isLeader(): boolean;
@@ -68,6 +69,8 @@ interface Watched {
   readonly sinceMs: number;
   /** When the holder's Lease ends. It outlasts a deleted Lease, which a live speaker creates again when it renews. */
   leaseEndMs: number;
+  /** While the reason is HolderUnreachable, the renewTime that the holder's Lease had when that reason was first seen. */
+  unreachableRenewTime?: string | undefined;
 }
 
 export class DeadHolders {
@@ -143,7 +146,11 @@ export class DeadHolders {
     const lease = leases.get(`${namespace}/${speakerLeaseName(node)}`);
     const sinceMs = this.#apiFailedMs;
     const endMs = lease?.instance === "" ? renewals.renewedMs(node) : renewals.expiryMs(node, { sinceMs });
-    for (const one of held) one.leaseEndMs = lease === undefined ? Math.max(one.leaseEndMs, endMs) : endMs;
+    for (const one of held) {
+      one.leaseEndMs = lease === undefined ? Math.max(one.leaseEndMs, endMs) : endMs;
+      const isUnreachable = findCondition(one.vip.conditions, "Announced")?.reason === "HolderUnreachable";
+      one.unreachableRenewTime = isUnreachable ? (one.unreachableRenewTime ?? lease?.renewTime) : undefined;
+    }
     const cutoffMs = clock.monotonicMs() - TAKE_OVER_GRACE_MS;
     if (sinceMs + DEFAULT_LEASE_SECONDS * 1_000 > cutoffMs) return;
     const due = this.#isDeadSinceFirstSeen(node, lease)
@@ -152,6 +159,7 @@ export class DeadHolders {
     if (due.length === 0) return;
     const fate = this.#fateOf(node, lease);
     const outdated = due
+      .filter((one) => fate !== "lease-expired" || !this.#isStillUnreachable(one, lease))
       .map(({ vip }) => ({ vip, desired: deadHolderCondition(vip.address, node, fate, namespace) }))
       .filter(({ vip, desired }) => !isConditionUpToDate(vip.conditions, desired));
     const renewedMs = renewals.renewedMs(node);
@@ -176,6 +184,12 @@ export class DeadHolders {
     const looksExpired =
       clock.wallMs() - renewals.renewedWallMs(node) >= lease.leaseSeconds * 1_000 + TAKE_OVER_GRACE_MS;
     return hasMissedRenewal && (looksExpired || this.#fateOf(node, lease) === "reported-gone");
+  }
+
+  /** Speakers stop probing a holder once its Service has no endpoint, so the end of their reports is no sign of life. */
+  #isStillUnreachable({ unreachableRenewTime }: Watched, lease: LeaseSummary | undefined): boolean {
+    if (lease === undefined || lease.renewTime !== unreachableRenewTime) return false;
+    return this.#deps.nodes.get(lease.node)?.notReadySince !== undefined;
   }
 
   #fateOf(node: string, lease: LeaseSummary | undefined): HolderFate {

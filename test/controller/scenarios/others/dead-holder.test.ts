@@ -48,6 +48,11 @@ class Cluster extends BgpCluster {
     this.alive.delete(node);
   }
 
+  setReady(node: string, status: "True" | "Unknown"): void {
+    const body = { status: { conditions: [condition("Ready", status, "Kubelet")] } };
+    this.api.call({ verb: "patch", path: `/api/v1/nodes/${node}/status`, body, patch: "merge" });
+  }
+
   reportGone(reporter: string, ...nodes: readonly string[]): void {
     const annotations = { [GONE_PEERS_ANNOTATION]: JSON.stringify({ instance: reporter, nodes }) };
     this.patchLease(reporter, { metadata: { annotations } });
@@ -127,6 +132,37 @@ describe("is False", () => {
     await cluster.run(14);
     expect(cluster.announced).toBe(UNKNOWN);
   });
+
+  test.each([
+    ["it is Ready", (cluster: Cluster) => cluster.setReady("n1", "True")],
+    [
+      "its Lease is renewed",
+      (cluster: Cluster) => cluster.patchLease("n1", { spec: { renewTime: "2030-01-01T00:00:00Z" } }),
+    ],
+  ])("after the reports about a NotReady node end, also under a new leader, until %s", async (_, end) => {
+    const cluster = await heldCluster();
+    cluster.kill("n1");
+    cluster.reportGone("n2", "n1");
+    await cluster.run(14);
+    cluster.setReady("n1", "Unknown");
+    await cluster.run();
+    cluster.reportGone("n2");
+    await cluster.run(14);
+    cluster.restart();
+    await cluster.run(14);
+    expect(cluster.announced).toBe("False HolderUnreachable");
+    end(cluster);
+    await cluster.run(14);
+    expect(cluster.announced).toBe(UNKNOWN);
+  });
+});
+
+test("is Unknown for a NotReady node that was never reported gone", async () => {
+  const cluster = await heldCluster();
+  cluster.kill("n1");
+  cluster.setReady("n1", "Unknown");
+  await cluster.run(20);
+  expect(cluster.announced).toBe(UNKNOWN);
 });
 
 describe("stays as the speaker wrote it", () => {
