@@ -76,6 +76,21 @@ describe("connections", () => {
     expect(sockets.size).toBe(expected);
   });
 
+  test("does not reuse idle connections after another one has failed", async () => {
+    const sockets = new Set<unknown>();
+    const one = await server(({ url }, response) => {
+      sockets.add(response.socket);
+      if (url === "/reset") response.destroy();
+      else json(response, 200, {});
+    });
+    const api = client(one);
+    await Promise.all([api.get("/a"), api.get("/a"), api.get("/a")]);
+    await expect(api.create("/reset", {})).rejects.toMatchObject({ code: "api-unreachable" });
+    expect(sockets.size).toBe(3);
+    await api.get("/a");
+    expect(sockets.size).toBe(4);
+  });
+
   test("opens at most 272 and queues further requests", async () => {
     const waiting: (() => void)[] = [];
     const one = await server((_, response) => waiting.push(() => json(response, 200, {})));

@@ -236,6 +236,34 @@ describe("stays as the speaker wrote it", () => {
     expect(cluster.announced).toBe(UNKNOWN);
   });
 
+  test("after an API outage, until a new speaker has had time to take a released Lease", async () => {
+    const cluster = await heldCluster();
+    cluster.kill("n1");
+    cluster.patchLease("n1", { spec: { holderIdentity: null } });
+    cluster.process.apiFailed();
+    await expectUntouched(cluster, 12);
+    await cluster.run(2);
+    expect(cluster.announced).toBe("False HolderStopped");
+  });
+
+  test.each([
+    ["the watch delivers a renewal", (cluster: Cluster) => cluster.alive.add("n1")],
+    ["another request fails", (cluster: Cluster) => cluster.process.apiFailed()],
+    ["leadership expires", (cluster: Cluster) => Object.assign(cluster.process, { leader: false })],
+  ])("if %s while the controller reads the Lease", async (_, interrupt) => {
+    const cluster = await heldCluster();
+    cluster.kill("n1");
+    await cluster.run(12);
+    cluster.now += 2_000;
+    for (let keys = 0; keys < 10; keys++) cluster.process.work();
+    expect(cluster.process.next).toMatchObject({ verb: "get", path: `${LEASES}/berth-speaker-n1` });
+    interrupt(cluster);
+    cluster.renewLeases();
+    cluster.deliverWatchEvents();
+    await cluster.process.runWithoutWatchEvents();
+    await expectUntouched(cluster, 0);
+  });
+
   test("once the holder has returned and restored it", async () => {
     const cluster = await heldCluster();
     cluster.kill("n1");
