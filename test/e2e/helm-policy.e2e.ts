@@ -17,7 +17,7 @@ const INSTALLED = KINDS.map((kind) => `${kind}/${NAME}`);
 const ON = "--set=controller.markPodsNotReady=true";
 /** Only the API server takes part in these tests. */
 const NO_PODS = "--set=controller.replicas=0,speaker.nodeSelector.no-such-label=a";
-const [, , , PREVIOUS_RELEASE] = RELEASED_COMMITS;
+const RELEASES_WITH_POLICY = RELEASED_COMMITS.slice(3);
 const POD = {
   apiVersion: "v1",
   kind: "Pod",
@@ -54,14 +54,12 @@ async function expectConfined(): Promise<void> {
   await lab.eventually("a policy to deny the patch", isDenied, { timeoutMs: 10_000 });
 }
 
-let previousChart: string;
 /** The API server rejects every policy of this chart. */
 let invalidChart: string;
 /** The API server accepts this chart's hooks, and rejects the release's own policy. */
 let lateFailureChart: string;
 
 beforeAll(async () => {
-  previousChart = await releasedChart(PREVIOUS_RELEASE, folder);
   const [valid, invalid] = ["failurePolicy: Fail", "failurePolicy: Invalid"];
   invalidChart = editedChart("files/mark-pods-not-ready.yaml", valid, invalid);
   const include = '(list . "mark-pods-not-ready.yaml")';
@@ -123,22 +121,27 @@ describe.each([3, 4] as const)("Helm %d", (major) => {
     }, 120_000);
   });
 
-  test(`a release of ${PREVIOUS_RELEASE} upgrades, rolls back and uninstalls, and leaves nothing`, async () => {
-    const policyUid = () => berth.kubectl("get", "validatingadmissionpolicy", NAME, "-o=jsonpath={.metadata.uid}");
-    await helm(...deploy(previousChart, ON));
-    const uid = await policyUid();
-    for (const command of [deploy(chartPath, ON), ["rollback", "berth", "1"]]) {
-      await helm(...command);
-      expect([await objects(), await policyUid()]).toEqual([INSTALLED, uid]);
-    }
-    await helm(...deploy(chartPath));
-    expect(await objects()).toEqual([]);
-    await helm("rollback", "berth", "2");
-    expect(await objects()).toEqual(INSTALLED);
-    await expectConfined();
-    await helm("uninstall", "berth", "--wait");
-    expect(await objects()).toEqual([]);
-  }, 180_000);
+  test.each(RELEASES_WITH_POLICY)(
+    "a release of %s upgrades, rolls back and uninstalls, and leaves nothing",
+    async (commit) => {
+      const previousChart = await releasedChart(commit, mkdtempSync(join(folder, "released-")));
+      const policyUid = () => berth.kubectl("get", "validatingadmissionpolicy", NAME, "-o=jsonpath={.metadata.uid}");
+      await helm(...deploy(previousChart, ON));
+      const uid = await policyUid();
+      for (const command of [deploy(chartPath, ON), ["rollback", "berth", "1"]]) {
+        await helm(...command);
+        expect([await objects(), await policyUid()]).toEqual([INSTALLED, uid]);
+      }
+      await helm(...deploy(chartPath));
+      expect(await objects()).toEqual([]);
+      await helm("rollback", "berth", "2");
+      expect(await objects()).toEqual(INSTALLED);
+      await expectConfined();
+      await helm("uninstall", "berth", "--wait");
+      expect(await objects()).toEqual([]);
+    },
+    180_000,
+  );
 
   test("helm template gives kubectl the same objects", async () => {
     const { stdout } = await attempt("template", "berth", chartPath, NO_PODS, ON, "--set=crds.enabled=false");

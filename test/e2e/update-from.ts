@@ -1,10 +1,12 @@
 /** Updates a cluster whose Services got their addresses from a released version. */
 import { readFile } from "node:fs/promises";
 import { beforeAll, expect, test } from "@jest/globals";
+import { recommendedManifestPath } from "../../scripts/deploy/manifest.ts";
 import { imageName } from "../../scripts/image/names.ts";
 import { RELEASED_COMMITS, type Release, releasedBerth } from "../lab/toolchain/released.ts";
 import { isPodReady } from "./api-objects.ts";
-import { type Berth, berthNamespace, manifestPath, target } from "./berth.ts";
+import { untilAvoidDeadNodesIs } from "./avoid-dead-nodes.ts";
+import { type Berth, berthNamespace, manifestPath, optionalManifestPath, target } from "./berth.ts";
 import { useTenantWithoutBerth } from "./fixture.ts";
 import { backend, onlyOn, pool, service } from "./manifests.ts";
 import { untilNodeWatchesResume } from "./node-watches.ts";
@@ -43,15 +45,20 @@ async function createServices(berth: Berth, ns: string, hasSelector: boolean): P
 export function testUpdateFrom(commit: string): void {
   /** If the pool selects one node, the other speakers leave the layer 2 group, which the first two releases lack. */
   const hasSelector = commit !== RELEASED_COMMITS[0];
+  const isLatest = commit === RELEASED_COMMITS.at(-1);
+  /** The first four releases have no recommended manifest. */
+  const isRecommended = RELEASED_COMMITS.slice(4).some((one) => one === commit);
+  const newManifestPath = isRecommended ? recommendedManifestPath : manifestPath;
   const ns = `update-${commit}`;
   const annotations = { "berth.dev/pool": ns };
-  const { lab, berth } = useTenantWithoutBerth(ns);
+  const { lab, berth, onCleanUp } = useTenantWithoutBerth(ns);
   let released: Release;
   let addresses: readonly string[];
 
   async function installReleased(): Promise<void> {
     await lab.apply(released.manifestPath);
     await berth.ready();
+    if (isRecommended) await untilAvoidDeadNodesIs(berth, true);
   }
 
   const during = (name: string, change: () => Promise<void>): Promise<void> =>
@@ -64,8 +71,11 @@ export function testUpdateFrom(commit: string): void {
     addresses = await createServices(berth, ns, hasSelector);
   }, 1_500_000);
 
+  onCleanUp(() => berth.kubectl("delete", "--ignore-not-found", "-f", optionalManifestPath("avoid-dead-nodes")));
+
   test("causes no disruption, and leaves no finalizer on idle objects", async () => {
-    await during("after-update", () => berth.install());
+    await during("after-update", () => berth.install(newManifestPath));
+    if (isRecommended) await untilAvoidDeadNodesIs(berth, true);
     const kept = await berth.kubectl("get", "service,virtualip,ippool", "-A", "-o", "jsonpath={..finalizers}");
     expect(kept).toBe("");
     await berth.untilLayer2GroupIs(...(hasSelector ? ["n2"] : ["n1", "n2", "n3"]));
@@ -81,7 +91,7 @@ export function testUpdateFrom(commit: string): void {
     }
   }, 400_000);
 
-  if (commit === RELEASED_COMMITS.at(-1))
+  if (isLatest)
     test("the live nodes can be updated and rolled back without disruption while a node is dead", async () => {
       const applyOnLiveNodes = async (manifest: string, image: string): Promise<void> => {
         await lab.apply(manifest);
@@ -97,7 +107,7 @@ export function testUpdateFrom(commit: string): void {
       await lab.pullCable("n1");
       try {
         await berth.kubectl("wait", "node/n1", "--for=condition=Ready=Unknown", "--timeout=120s");
-        await during("dead-update", () => applyOnLiveNodes(manifestPath, imageName));
+        await during("dead-update", () => applyOnLiveNodes(newManifestPath, imageName));
         await during("dead-return", () => applyOnLiveNodes(released.manifestPath, `localhost/berth:${commit}`));
       } finally {
         await lab.plugCable("n1");
@@ -106,13 +116,22 @@ export function testUpdateFrom(commit: string): void {
       await berth.ready();
     }, 900_000);
 
-  test("the released manifest works with the new image", async () => {
-    const manifest = await readFile(released.manifestPath, "utf8");
-    await during("after-new-image", async () => {
-      await lab.apply(manifest.replaceAll(`localhost/berth:${commit}`, imageName));
-      await berth.ready();
-    });
-    const images = await berth.kubectl("-n", berthNamespace, "get", "daemonset,deployment", "-o", "jsonpath={..image}");
-    expect(images).toBe(`${imageName} ${imageName}`);
-  }, 400_000);
+  // The first manifest has the fewest permissions and CRD fields, and the latest has the most settings.
+  if (isLatest || commit === RELEASED_COMMITS[0])
+    test("the released manifest works with the new image", async () => {
+      const manifest = await readFile(released.manifestPath, "utf8");
+      await during("after-new-image", async () => {
+        await lab.apply(manifest.replaceAll(`localhost/berth:${commit}`, imageName));
+        await berth.ready();
+      });
+      const images = await berth.kubectl(
+        "-n",
+        berthNamespace,
+        "get",
+        "daemonset,deployment",
+        "-o",
+        "jsonpath={..image}",
+      );
+      expect(images).toBe(`${imageName} ${imageName}`);
+    }, 400_000);
 }

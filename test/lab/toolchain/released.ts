@@ -7,10 +7,11 @@ import { runOrThrow } from "../host/run.ts";
 import { cacheDir } from "../paths.ts";
 
 /** The released commits, oldest first. */
-export const RELEASED_COMMITS = ["2b0f25c", "462cd09", "9f796b75", "4931c780"] as const;
+export const RELEASED_COMMITS = ["2b0f25c", "462cd09", "9f796b75", "4931c780", "4a6b0c8f"] as const;
 
 export interface Release {
   readonly archivePath: string;
+  /** The recommended manifest, if the release has one. */
   readonly manifestPath: string;
 }
 
@@ -24,7 +25,7 @@ export async function releasedChart(commit: string, directory: string): Promise<
 
 /** Most of this time goes into installing the packages in the commit's lock file. */
 const BUILD_MS = 900_000;
-const NAMED = ["deploy/berth.yaml", "scripts/image/names.ts"];
+const RECOMMENDED_MANIFEST = "deploy/recommended/berth.yaml";
 
 /**
  * Returns the image and manifest of a commit, cached across labs and clones. The image is tagged with the commit, so
@@ -40,7 +41,8 @@ export async function releasedBerth(commit: string): Promise<Release> {
   const archive = join(directory, "source.tar");
   await runOrThrow(["git", "-C", root, "archive", "-o", archive, commit]);
   await runOrThrow(["tar", "-x", "-f", archive, "-C", source]);
-  for (const name of NAMED) {
+  const manifest = existsSync(join(source, RECOMMENDED_MANIFEST)) ? RECOMMENDED_MANIFEST : "deploy/berth.yaml";
+  for (const name of [manifest, "scripts/image/names.ts"]) {
     const path = join(source, name);
     await writeFile(
       path,
@@ -49,7 +51,7 @@ export async function releasedBerth(commit: string): Promise<Release> {
   }
   await runOrThrow(["make", "--no-print-directory", "-C", source, "image"], { timeoutMs: BUILD_MS });
   await rename(join(source, "build/image/berth.tar"), release.archivePath);
-  await rename(join(source, "deploy/berth.yaml"), release.manifestPath);
+  await rename(join(source, manifest), release.manifestPath);
   await Promise.all([archive, source].map((path) => rm(path, { recursive: true, force: true })));
   return release;
 }

@@ -7,7 +7,7 @@ import * as messages from "../../../lib/model/messages.ts";
 import { ip } from "../address/text.ts";
 
 const MAC = "02:00:5e:10:00:01";
-const ALL = "2b0f25c, 462cd09, 9f796b75, 4931c780";
+const ALL = "2b0f25c, 462cd09, 9f796b75, 4931c780, 4a6b0c8f";
 
 describe("assigned addresses", () => {
   const plain = { ip: ip("10.0.0.1"), pool: "lan", renumber: "", hasSharingConflict: false };
@@ -43,7 +43,7 @@ describe("assigned addresses", () => {
       "its IPv6 address is withheld until the other family has one too (ipFamilyPolicy RequireDualStack)",
     ],
     [
-      "9f796b75, 4931c780",
+      "9f796b75, 4931c780, 4a6b0c8f",
       "IPv6 address not assigned until the other IP family has one too (ipFamilyPolicy: RequireDualStack)",
     ],
     ["this version", messages.formatOtherFamilyMissing(6)],
@@ -73,10 +73,10 @@ describe("the note about prior addresses", () => {
 describe("a pool that is not ready", () => {
   test.each([
     ["2b0f25c, 462cd09", "the IPPool lan.v2 cannot be used: its addresses cannot be read"],
-    ["9f796b75, 4931c780", 'IPPool "lan.v2" cannot be used: spec.addresses is invalid'],
-    ["4931c780", `IPPool "lan.v2" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`],
+    ["9f796b75, 4931c780, 4a6b0c8f", 'IPPool "lan.v2" cannot be used: spec.addresses is invalid'],
+    ["4931c780, 4a6b0c8f", `IPPool "lan.v2" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`],
     [
-      "4931c780",
+      "4931c780, 4a6b0c8f",
       'IPPool "lan.v2" cannot derive MACs, because the namespace kube-system was not found. Set its spec.dhcp.clusterName',
     ],
     ["this version", messages.formatPoolNotReady("lan.v2", 'cannot be used: "x" is invalid')],
@@ -87,7 +87,10 @@ describe("a pool that is not ready", () => {
 
 describe("a missing IPv6 prefix, which releases before 4931c780 did not report", () => {
   test.each([
-    ["4931c780", `10.0.0.1 from IPPool v4; IPPool "lan" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`],
+    [
+      "4931c780, 4a6b0c8f",
+      `10.0.0.1 from IPPool v4; IPPool "lan" has no IPv6 prefix yet (see the pool's IPv6Prefix condition)`,
+    ],
     ["this version", messages.formatPrefixWait("lan")],
   ])("%s wrote to a Service: %s", (_, message) => {
     expect(messages.reportsPrefixWait(message, "lan")).toBe(true);
@@ -95,7 +98,7 @@ describe("a missing IPv6 prefix, which releases before 4931c780 did not report",
   });
 
   test.each([
-    ["4931c780", "spec.dynamicIPv6 has no IPv6 prefix yet (see the pool's IPv6Prefix condition)"],
+    ["4931c780, 4a6b0c8f", "spec.dynamicIPv6 has no IPv6 prefix yet (see the pool's IPv6Prefix condition)"],
     ["this version", messages.NO_PREFIX_MESSAGE],
   ])("%s wrote to an IPPool: %s", (_, message) => {
     expect(messages.expandNoPrefix(`${message}; other`, "cause $&")).toBe("cause $&; other");
@@ -109,22 +112,22 @@ describe("a missing IPv6 prefix, which releases before 4931c780 did not report",
 describe("a DHCP lease, which releases before 4931c780 did not report", () => {
   test.each([
     [
-      "4931c780",
+      "4931c780, 4a6b0c8f",
       'Waiting for a DHCP lease for MAC 02:00:5e:10:00:01. If this lasts, no speaker runs the DHCP client: check that a node that IPPool "lan" selects has an up-to-date speaker, and a default route or an interface in spec.l2.interfaces',
       "NoReport",
     ],
     [
-      "4931c780",
+      "4931c780, 4a6b0c8f",
       "No DHCP server has offered an address to MAC 02:00:5e:10:00:01 on interface eth0 of node n1. Check that the server runs and has free addresses, and that DHCP snooping on the switch does not verify MAC addresses",
       "NoOffer",
     ],
     [
-      "4931c780",
+      "4931c780, 4a6b0c8f",
       "No DHCP lease for MAC 02:00:5e:10:00:01 on interface eth0 of node n1: it was refused. Check the server's log",
       undefined,
     ],
     [
-      "4931c780",
+      "4931c780, 4a6b0c8f",
       "The DHCP server does not reply to renewals of the lease of 10.0.0.1 for MAC 02:00:5e:10:00:01",
       undefined,
     ],
@@ -148,11 +151,11 @@ describe("a foreign host", () => {
       "02:00:5e:10:00:01, no node of this cluster, answers for 10.0.0.1 as well: give that host another address",
     ],
     [
-      "9f796b75, 4931c780",
+      "9f796b75, 4931c780, 4a6b0c8f",
       "02:00:5e:10:00:01, a host outside the cluster, replies for 10.0.0.1. Change that host's address",
     ],
     [
-      "9f796b75, 4931c780",
+      "9f796b75, 4931c780, 4a6b0c8f",
       "02:00:5e:10:00:01, a host outside the cluster, replies for 10.0.0.1 as well. Change that host's address",
     ],
     ["this version", messages.formatForeignHost(MAC, "10.0.0.1", false)],
@@ -171,7 +174,7 @@ describe("an unreachable address, which 2b0f25c did not report", () => {
       `10.0.0.1: the kernel of n2 answers for it as well on eth0 (proxy ARP), and draws clients away: on that node run ${command}, and write it into /etc/sysctl.d`,
     ],
     [
-      "9f796b75, 4931c780",
+      "9f796b75, 4931c780, 4a6b0c8f",
       `10.0.0.1: the kernel on node n2 also replies for this address on eth0 (proxy ARP) and diverts client traffic. On that node, run ${command}, and persist it in /etc/sysctl.d`,
     ],
     ["this version", messages.formatUnreachable("10.0.0.1", "the kernel drops packets, see /etc/sysctl.d")],

@@ -22,3 +22,10 @@ test("fields of the wrong type are read as empty", () => {
     deadNodes: [{ node: "", renewTime: "", addresses: [] }],
   });
 });
+
+test("reads the report that 4a6b0c8f wrote", () => {
+  const text =
+    '{"instance":"pod/1","isWorking":true,"problem":"","deadNodes":[{"node":"n3","renewTime":"t0","addresses":["10.0.0.200"]}]}';
+  const report = readSteeringReport(lease("n1", "t0", { "berth.dev/steering": text }, "pod/1"));
+  expect(report).toMatchObject(JSON.parse(text));
+});
