@@ -42,6 +42,19 @@ async function createServices(berth: Berth, ns: string, hasSelector: boolean): P
   return addresses;
 }
 
+/** Applies a manifest while n1 is dead, and waits until the other nodes run its image. */
+async function applyOnLiveNodes(berth: Berth, manifest: string, image: string): Promise<void> {
+  const { lab } = berth;
+  await lab.apply(manifest);
+  const check = async () => {
+    const pods = [...(await berth.pods("speaker")), ...(await berth.pods("controller"))];
+    const live = pods.filter(({ spec }) => spec.nodeName !== "n1");
+    const states = live.map((pod) => [pod.spec.containers[0]?.image, isPodReady(pod)]);
+    expect(states).toEqual(Array(4).fill([image, true]));
+  };
+  await lab.eventually(`two speakers and two controllers to run ${image}`, check, { timeoutMs: 180_000 });
+}
+
 export function testUpdateFrom(commit: string): void {
   /** If the pool selects one node, the other speakers leave the layer 2 group, which the first two releases lack. */
   const hasSelector = commit !== RELEASED_COMMITS[0];
@@ -93,22 +106,12 @@ export function testUpdateFrom(commit: string): void {
 
   if (isLatest)
     test("the live nodes can be updated and rolled back without disruption while a node is dead", async () => {
-      const applyOnLiveNodes = async (manifest: string, image: string): Promise<void> => {
-        await lab.apply(manifest);
-        const check = async () => {
-          const pods = [...(await berth.pods("speaker")), ...(await berth.pods("controller"))];
-          const live = pods.filter(({ spec }) => spec.nodeName !== "n1");
-          const states = live.map((pod) => [pod.spec.containers[0]?.image, isPodReady(pod)]);
-          expect(states).toEqual(Array(4).fill([image, true]));
-        };
-        await lab.eventually(`two speakers and two controllers to run ${image}`, check, { timeoutMs: 180_000 });
-      };
       // n1 has no backend and holds no address. Kubernetes skips its pods in a rollout only once it is NotReady.
       await lab.pullCable("n1");
       try {
         await berth.kubectl("wait", "node/n1", "--for=condition=Ready=Unknown", "--timeout=120s");
-        await during("dead-update", () => applyOnLiveNodes(newManifestPath, imageName));
-        await during("dead-return", () => applyOnLiveNodes(released.manifestPath, `localhost/berth:${commit}`));
+        await during("dead-update", () => applyOnLiveNodes(berth, newManifestPath, imageName));
+        await during("dead-return", () => applyOnLiveNodes(berth, released.manifestPath, `localhost/berth:${commit}`));
       } finally {
         await lab.plugCable("n1");
       }
@@ -124,14 +127,7 @@ export function testUpdateFrom(commit: string): void {
         await lab.apply(manifest.replaceAll(`localhost/berth:${commit}`, imageName));
         await berth.ready();
       });
-      const images = await berth.kubectl(
-        "-n",
-        berthNamespace,
-        "get",
-        "daemonset,deployment",
-        "-o",
-        "jsonpath={..image}",
-      );
-      expect(images).toBe(`${imageName} ${imageName}`);
+      const getImages = ["get", "daemonset,deployment", "-o", "jsonpath={..image}"];
+      expect(await berth.kubectl("-n", berthNamespace, ...getImages)).toBe(`${imageName} ${imageName}`);
     }, 400_000);
 }
