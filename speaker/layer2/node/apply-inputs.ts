@@ -17,7 +17,7 @@ import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts"
 import type { Input } from "../election/types.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
 import { onKubeletLease } from "../peers/cut-off.ts";
-import { inheritDeadNodes } from "../peers/dead-nodes.ts";
+import { inheritDeadNodes, onPeerReply } from "../peers/dead-nodes.ts";
 import { keepPathsWithCarrier, pathKey, withoutPath } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
 import { onVerdict } from "../peers/verdicts.ts";
@@ -213,7 +213,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
         queueInputByAddress(batch, entry.address, { type: "heard", mac: entry.mac, kind: "announcement" });
       return;
     case "peer-reached":
-      onPeerReached(batch, pathKey(message.node, message.interface));
+      onPeerReached(batch, message.node, message.interface);
       return;
     case "connectivity": {
       const sinceMs = now - message.sinceLastReplyMs;
@@ -269,10 +269,12 @@ function onLinks(batch: Batch, links: SpeakerState["links"]): void {
 }
 
 /** A peer replied on this path for the first time, or for the first time since the path was suspected to be broken. */
-function onPeerReached(batch: Batch, key: string): void {
+function onPeerReached(batch: Batch, node: string, ownInterface: string): void {
   const { state } = batch;
+  const key = pathKey(node, ownInterface);
+  const deadNodes = onPeerReply(state.deadNodes, node);
   const reachedPaths = state.reachedPaths.has(key) ? state.reachedPaths : new Set(state.reachedPaths).add(key);
-  batch.state = { ...state, reachedPaths, brokenPaths: withoutPath(state.brokenPaths, key) };
+  batch.state = { ...state, reachedPaths, deadNodes, brokenPaths: withoutPath(state.brokenPaths, key) };
 }
 
 /**
@@ -283,7 +285,8 @@ function onPeerReturned(batch: Batch, node: string, ownInterface: string): void 
   const { state } = batch;
   const key = pathKey(node, ownInterface);
   const brokenPaths = withoutPath(state.brokenPaths, key);
-  batch.state = { ...state, verdicts: withoutPath(state.verdicts, key), brokenPaths };
+  const deadNodes = onPeerReply(state.deadNodes, node);
+  batch.state = { ...state, verdicts: withoutPath(state.verdicts, key), brokenPaths, deadNodes };
   for (const address of state.addresses.values()) {
     if (address.announcing?.interface === ownInterface) queueInput(batch, address.name, { type: "peer-returned" });
   }

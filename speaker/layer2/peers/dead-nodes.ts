@@ -2,7 +2,8 @@
  * Decides which peers count as dead for avoidDeadNodes. The failure detector's verdict `gone` starts that, but cannot
  * end it: a verdict lapses when the node is no longer probed, and a rebooted node replies to ARP long before its pods
  * run. A node therefore stays dead until its speaker renews its Lease. If that is a new speaker, the node has probably
- * rebooted, and its old pods may still be listed as ready. Times are monotonic milliseconds.
+ * rebooted, and its old pods may still be listed as ready. The same holds for a node that is Ready and replies again,
+ * but has no speaker. Times are monotonic milliseconds.
  *
  * Limits:
  * - A node that is back within 3 s needs no renewal, but any other stays dead for as long as the API server is down.
@@ -13,7 +14,7 @@
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { readSteeringReport } from "../../../lib/model/steering.ts";
 import { type AvoidedNode, type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
-import { hasMissedRenewal, type PeersState } from "../../lease/peer-leases.ts";
+import { hasMissedRenewal, isWatchOutage, type PeersState } from "../../lease/peer-leases.ts";
 import type { OwnLease } from "../../lifecycle/shutdown.ts";
 import { pathKey } from "./path.ts";
 import type { Peers } from "./peers.ts";
@@ -44,6 +45,8 @@ interface DeadNode extends AvoidedNode {
   readonly instance: string;
   /** -Infinity if the previous speaker on this node found it dead. */
   readonly sinceMs: number;
+  /** It has replied to a probe since the last verdict. */
+  readonly hasReplied?: boolean;
   /** When its state became "restarted". */
   readonly restartedMs?: number;
 }
@@ -79,6 +82,11 @@ export function inheritDeadNodes(
   ]);
 }
 
+export function onPeerReply(deadNodes: DeadNodes, node: string): DeadNodes {
+  const dead = deadNodes.get(node);
+  return dead === undefined ? deadNodes : new Map(deadNodes).set(node, { ...dead, hasReplied: true });
+}
+
 /** Returns `before` if nothing changed. */
 export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number): DeadNodes {
   if (before.size === 0 && view.verdicts.size === 0) return before;
@@ -112,11 +120,20 @@ function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: numbe
   const peer = view.peerLeases.peers.get(node);
   const isGone = view.verdicts.values().some((verdict) => verdict.node === node && verdict.kind === "gone");
   if (peer?.present === false || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) return undefined;
+  const hasRenewed = peer !== undefined && peer.lease.renewTime !== dead.renewTime;
+  if (hasRenewed && peer.lease.instance === dead.instance) return undefined;
   if (dead.restartedMs !== undefined) return now < dead.restartedMs + PROXY_LAG_MS ? dead : undefined;
-  if (peer !== undefined && peer.lease.renewTime !== dead.renewTime)
-    return peer.lease.instance === dead.instance ? undefined : { ...dead, state: "restarted", restartedMs: now };
+  if (hasRenewed || (!isGone && dead.hasReplied === true && isReadyWithoutSpeaker(view, node, now)))
+    return { ...dead, state: "restarted", restartedMs: now };
+  if (isGone && dead.hasReplied === true) return { ...dead, state: "dead", hasReplied: false };
   // A confirmation lapses with the verdict, since the node may be serving again long before it renews its Lease.
   return dead.state === "confirmed" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
+}
+
+/** The Ready condition may date from before the node died. Kubernetes then corrects it within PROXY_LAG_MS. */
+function isReadyWithoutSpeaker({ peers, peerLeases }: PeerView, name: string, now: number): boolean {
+  const peer = peers.get(name);
+  return peer?.node?.ready === true && peer.lease !== "fresh" && !isWatchOutage(peerLeases, now);
 }
 
 /** A verdict covers one interface. The node may reply on another, or renew its Lease through another. */
