@@ -49,6 +49,8 @@ export interface ProxyMonitor {
   /** Cuts that wait short. Call this if the previous speaker on this node reported kube-proxy as ready a moment ago. */
   assumeReady(): void;
   presence(): ProxyPresence;
+  /** Whether kube-proxy has listened on its health port, and no longer does. Its rules remain in the kernel. */
+  hasStopped(): boolean;
   stop(): void;
 }
 
@@ -94,6 +96,7 @@ export function createProxyMonitor(options: ProxyMonitorOptions): ProxyMonitor {
     startWait: () => setHealth(startProxyWait(health, clock.monotonicMs())),
     assumeReady: () => setHealth(assumeProxyReady(health)),
     presence: () => proxyPresence(health, clock.monotonicMs()),
+    hasStopped: () => isSeen && !health.present,
     stop: () => {
       stopped = true;
       cancel();

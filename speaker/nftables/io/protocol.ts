@@ -56,6 +56,7 @@ export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2S
     hasNetAdmin: hasNetAdmin(),
     readLayer2: () => layer2.state,
     readHost: () => ({ links: layer2.links, proxy: proxy.presence() }),
+    hasProxyStopped: () => proxy.hasStopped(),
     setWorking: (isWorking) => layer2.setAvoidsDeadNodes(isWorking),
     onReport: (report) => heartbeat.setReport("steering", report),
   });

@@ -40,6 +40,7 @@ export interface SteeringOptions extends SteeringKernel, SteeringReporterOptions
   readonly hasNetAdmin: boolean;
   readonly readLayer2: () => SteeringView;
   readonly readHost: () => Pick<HostState, "links" | "proxy">;
+  readonly hasProxyStopped: () => boolean;
   /** Tells the failure detector whether it must find every dead node, and not only dead holders. */
   readonly setWorking: (isWorking: boolean) => void;
 }
@@ -87,6 +88,10 @@ export class Steering implements Protocol {
     void this.#updates.request();
   }
 
+  onProxyReady(): void {
+    void this.#updates.request();
+  }
+
   relistIfStale(): void {
     this.#services.relistIfStale();
   }
@@ -121,8 +126,8 @@ export class Steering implements Protocol {
 
   async #update(): Promise<void> {
     if (!this.#holdsLease) return;
-    const { readHost, readLayer2, clock, hasNetAdmin, setWorking } = this.#options;
-    const { proxy, links } = readHost();
+    const { readLayer2, clock, hasNetAdmin, setWorking } = this.#options;
+    const { proxy, links } = this.#readHost();
     const obstacle =
       (hasNetAdmin ? undefined : MISSING_NET_ADMIN) ??
       (this.#isPermitted === false ? MISSING_PERMISSION : steeringDataPlaneProblem(proxy, links));
@@ -139,6 +144,17 @@ export class Steering implements Protocol {
     const failure = await this.#apply(ports, steered, deadNodes);
     this.#reporter.publish({ isWorking: isWorking && !failure, problem: problem ?? failure, deadNodes, steered });
     this.#recheckIfDue(steered.length > 0);
+  }
+
+  /**
+   * kube-proxy's rules outlive its process, and k3s does not restart it without a server. So a stopped kube-proxy counts
+   * as present, and is not assumed to be uninstalled during an outage.
+   */
+  #readHost(): Pick<HostState, "links" | "proxy"> {
+    const { readHost, readLayer2, hasProxyStopped } = this.#options;
+    const [host, { apiUp, avoidedNodes }] = [readHost(), readLayer2()];
+    const hasRules = hasProxyStopped() && (host.proxy !== "absent" || !apiUp || avoidedNodes.size > 0);
+    return hasRules ? { ...host, proxy: "present" } : host;
   }
 
   /** The IPv6 table is not tried, because a node may lack IPv6. One that an earlier process left is removed. */

@@ -54,6 +54,7 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
     watches: { backendsOf: () => cluster.slices, relistSlices: () => seen.lists.push("slices") },
     readLayer2: () => ({ ...cluster.view, ...judgement }),
     readHost: () => ({ links: LINKS, proxy: "present" }),
+    hasProxyStopped: () => false,
     setWorking: (isWorking) => seen.working.push(isWorking),
     onReport: (report) => seen.reports.push(JSON.parse(report)),
     ...options,
