@@ -50,8 +50,8 @@ export const MOVE_REASONS = [
   /** The holder handed over because it has no ready endpoint left to forward traffic to. */
   "hand-over-no-endpoint",
   /**
-   * externalTrafficPolicy Local: the holder's Node is not Ready, so the node controller is about to remove its
-   * endpoints.
+   * The holder's Node is not Ready. Either its kube-proxy has stopped too, or the externalTrafficPolicy is Local and the
+   * node controller is about to remove its endpoints.
    */
   "hand-over-node-not-ready",
   /**

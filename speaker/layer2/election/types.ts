@@ -130,6 +130,7 @@ export interface SpeakerView {
   readonly handingOverAll: boolean;
   /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
+  readonly hasProxyStopped: boolean;
   readonly peers: Peers;
   /** These two are consulted only when a probe returns, so a change need not run the elections. */
   readonly kubeletChecks: KubeletChecks;

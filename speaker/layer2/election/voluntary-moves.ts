@@ -24,7 +24,7 @@ export function considerVoluntaryMove(context: ElectionContext): void {
   const own = ownCandidate(context);
   if (own === undefined) return;
   const isHealthy: CandidateFilter = (candidate) => !candidate.demoted;
-  const healthy = isAboutToLoseEndpoints(context) ? bestSuccessor(context, isHealthy) : undefined;
+  const healthy = mustLeaveNotReadyNode(context) ? bestSuccessor(context, isHealthy) : undefined;
   if (healthy !== undefined) {
     handOverTo(context, healthy, "hand-over-node-not-ready");
     return;
@@ -43,9 +43,12 @@ export function considerVoluntaryMove(context: ElectionContext): void {
  * and the node drops their traffic. So an address with externalTrafficPolicy Local can either move now without an
  * outage, or a moment later with one. The end of an API server outage can also cause this move: all Nodes are then
  * NotReady, and another may become Ready before the holder's does.
+ *
+ * Other addresses move only if kube-proxy has stopped too, as it does with k3s. The node's rules then no longer follow
+ * the endpoints. A Node takes 40 s or more to turn NotReady, so these moves need no delay of their own.
  */
-function isAboutToLoseEndpoints(context: ElectionContext): boolean {
-  return context.placement.eligibility.isLocal && !context.placement.eligibility.isReady;
+function mustLeaveNotReadyNode({ placement: { eligibility }, view }: ElectionContext): boolean {
+  return !eligibility.isReady && (eligibility.isLocal || view.hasProxyStopped);
 }
 
 /**

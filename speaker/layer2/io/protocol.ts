@@ -117,11 +117,18 @@ export class Layer2Protocol implements Protocol {
 
   onProxyReady(ready: boolean): void {
     this.#speaker.post({ type: "proxy", ready });
+    this.#checkProxyProcess();
   }
 
   poll(): void {
     this.#speaker.readKernel();
     this.#membership.poll();
+    this.#checkProxyProcess();
+  }
+
+  #checkProxyProcess(): void {
+    const hasStopped = this.#context.proxy.hasStopped();
+    if (hasStopped !== this.state.hasProxyStopped) this.#speaker.post({ type: "proxy-process", hasStopped });
   }
 
   notReady(): string | undefined {

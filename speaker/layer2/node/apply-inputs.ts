@@ -83,6 +83,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "proxy":
       batch.state = { ...batch.state, proxyReady: input.ready };
       break;
+    case "proxy-process":
+      batch.state = { ...batch.state, hasProxyStopped: input.hasStopped };
+      break;
     case "uplink":
       batch.state = { ...batch.state, uplinkLost: new Set(input.lost) };
       break;

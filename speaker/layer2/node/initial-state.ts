@@ -36,6 +36,7 @@ export function initialSpeakerState(
     reachedPaths: new Set(),
     // Assume that kube-proxy is healthy until the health monitor reports.
     proxyReady: true,
+    hasProxyStopped: false,
     local: new Map(),
     localRoutes: [],
     arpIgnore: new Map(),

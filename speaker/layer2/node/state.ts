@@ -72,6 +72,8 @@ export interface SpeakerState {
   readonly reachedPaths: ReadonlySet<string>;
   /** kube-proxy on this node is healthy, or the node has none. */
   readonly proxyReady: boolean;
+  /** kube-proxy ran on this node, and its process has stopped. */
+  readonly hasProxyStopped: boolean;
   /** For each address configured on this node, the links that have it. Bounded by the kernel's address list. */
   readonly local: ReadonlyMap<string, readonly string[]>;
   /** Networks that are local to this node only through a local route. */
@@ -185,6 +187,7 @@ export type SpeakerInput =
   /** The clients whose packets the kernel's reverse path filter drops. */
   | { readonly type: "reverse-path-drops"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
   | { readonly type: "proxy"; readonly ready: boolean }
+  | { readonly type: "proxy-process"; readonly hasStopped: boolean }
   | { readonly type: "avoid-dead-nodes"; readonly isEnabled: boolean }
   /** The interfaces whose gateway has stopped replying, sorted. */
   | { readonly type: "uplink"; readonly lost: readonly string[] }

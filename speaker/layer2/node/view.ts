@@ -16,6 +16,7 @@ export function initialView(node: string, instance: string): SpeakerView {
     shutdownRequested: false,
     handingOverAll: false,
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
+    hasProxyStopped: false,
     peers: new Map(),
     kubeletChecks: new Map(),
     peerLeases: initialPeers(node, 0),
@@ -50,6 +51,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     shutdownRequested: shutdown !== undefined,
     handingOverAll: isHandingOverAll,
     leavingPublishedMs: shutdown?.kind === "handing-over" ? shutdown.leavingPublishedMs : Number.NEGATIVE_INFINITY,
+    hasProxyStopped: state.hasProxyStopped,
     peers: state.peers,
     kubeletChecks: state.kubeletChecks,
     peerLeases: state.peerLeases,
@@ -73,6 +75,7 @@ export function viewChanged(view: SpeakerView, before: SpeakerView): boolean {
     view.acting !== before.acting ||
     view.hasApi !== before.hasApi ||
     view.handingOverAll !== before.handingOverAll ||
+    view.hasProxyStopped !== before.hasProxyStopped ||
     view.peers !== before.peers ||
     view.segments !== before.segments ||
     view.connectivity !== before.connectivity ||
