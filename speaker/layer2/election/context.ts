@@ -1,3 +1,4 @@
+import type { Candidate } from "../candidates/order.ts";
 import type { Placement } from "../candidates/placement.ts";
 import type { MoveReason, WithdrawalReason } from "../reasons.ts";
 import { recordedMoveReason } from "../reasons.ts";
@@ -98,6 +99,7 @@ export function startAnnouncing(
   // The probe that follows an idle period is no longer needed.
   endTask(context);
   state.idleEndedMs = undefined;
+  state.deferredHandOver = undefined;
   context.effects.push({ type: "announce", address: state.address, interface: iface.interface, reason });
   if (epoch > state.reportedEpoch)
     context.effects.push({ type: "started-announcing", name: state.name, reason, epoch, interface: iface.interface });
@@ -123,4 +125,9 @@ export function stopAnnouncing(context: ElectionContext, reason: WithdrawalReaso
 /** Whether the worker has confirmed that it sends no more frames for the address. */
 export function isWithdrawalConfirmed(context: ElectionContext): boolean {
   return context.state.announcing === undefined && context.view.appliedGeneration >= context.state.withdrawnGeneration;
+}
+
+/** The successor in a deferred hand-over, unless the record has changed since. */
+export function deferredSuccessor({ state: { deferredHandOver, record } }: ElectionContext): Candidate | undefined {
+  return deferredHandOver?.epoch === record?.epoch ? deferredHandOver?.to : undefined;
 }

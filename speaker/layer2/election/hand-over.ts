@@ -6,17 +6,21 @@
  * candidate for each address announces it at once, the leaving node withdraws when it sees that, and the records are
  * written afterwards. With a slow API server, writing each record first would be too late for most addresses.
  */
+import type { Candidate } from "../candidates/order.ts";
 import type { Placement } from "../candidates/placement.ts";
+import { hasRenewedSinceLinkChange } from "../peers/cluster-link.ts";
 import { type ExclusionReason, lacksEndpoint, type MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
 import { claimAddress, handOverTo, releaseAddress } from "./api-calls.ts";
 import { bestSuccessor, hasAnnounceBudget, ownCandidate, ownRankWithout } from "./candidate-order.ts";
 import {
+  deferredSuccessor,
   type ElectionContext,
   endTask,
   isDueElseWake,
   isWithdrawalConfirmed,
   type LocalInterface,
+  scheduleWake,
   stopAnnouncing,
 } from "./context.ts";
 import type { AddressState } from "./state.ts";
@@ -155,12 +159,30 @@ export function declineAddress(context: ElectionContext): void {
   endTask(context);
   if (!isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
+  if (deferHandOver(context, next)) return;
   const { exclusion } = context.placement.eligibility;
   const reason = context.view.handingOverAll ? "hand-over-shutdown" : handOverReason(exclusion);
   if (next !== undefined) handOverTo(context, next, reason);
   // Without endpoints no node could hold the address, so this node stays in the record. Otherwise the address would
   // move to the first candidate whenever the Service's only pod restarts.
   else if (context.view.handingOverAll || !lacksEndpoint(exclusion)) releaseAddress(context, "holder-not-candidate");
+}
+
+/**
+ * Keeps this node in the record while its cluster link is down, unless the successor still reaches the API server. If
+ * the switch is rebooting, the address need not move. If only this node's cable is out, the successor takes over by
+ * itself. A probe shows which it was when the link is back. Returns whether the hand-over is deferred.
+ */
+function deferHandOver(context: ElectionContext, next: Candidate | undefined): boolean {
+  const { state, view, placement } = context;
+  const to = deferredSuccessor(context) ?? next;
+  if (view.clusterLink.isUp || placement.eligibility.usable.length > 0 || view.handingOverAll) return false;
+  if (to === undefined || state.record === undefined || hasRenewedSinceLinkChange(view, (next ?? to).node))
+    return false;
+  state.deferredHandOver = { epoch: state.record.epoch, to };
+  // A renewal does not run the elections.
+  scheduleWake(context, context.now + TIMES.peerRetryMs);
+  return true;
 }
 
 export function handOverReason(exclusion: ExclusionReason | undefined): MoveReason {

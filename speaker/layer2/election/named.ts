@@ -2,12 +2,14 @@
  * The named role: the record names this node, but it is not announcing. It has either only just been named, or has
  * stopped temporarily. It starts announcing, or declines by passing the address to another candidate.
  */
+
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { type Candidate, rankOf } from "../candidates/order.ts";
+import { forwardingFromMs } from "../peers/cluster-link.ts";
 import { TIMES } from "../times.ts";
 import { advancePendingRead, claimAddress, requestRead } from "./api-calls.ts";
 import { bestSuccessor, ownCandidate } from "./candidate-order.ts";
-import { announceAsHolder, type ElectionContext, isDueElseWake } from "./context.ts";
+import { announceAsHolder, deferredSuccessor, type ElectionContext, isDueElseWake } from "./context.ts";
 import { declineAddress, shouldLetNewHolderWrite } from "./hand-over.ts";
 import { startProbe } from "./probe.ts";
 
@@ -26,6 +28,10 @@ export function runNamedRole(context: ElectionContext): void {
   }
   if (state.pendingRead !== undefined) {
     if (state.pendingRead.reason === "after-withdrawal") resumeWithoutApi(context);
+    return;
+  }
+  if (deferredSuccessor(context) !== undefined) {
+    if (isDueElseWake(context, forwardingFromMs(context.view, iface.interface))) startProbe(context, "after-link-loss");
     return;
   }
   // The epoch went backwards, so etcd was restored. Probe, and then rewrite the record with a new highest epoch.

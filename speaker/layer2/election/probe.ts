@@ -6,15 +6,18 @@
  * detection has already probed the address. When a link comes back up, the speaker rereads the record instead, which
  * shows whether the address moved. Conflicts are still detected while announcing.
  */
+
 import { rankOf } from "../candidates/order.ts";
+import { linkSettledMs } from "../peers/cluster-link.ts";
 import { cutOffFromMs, isKubeletRenewing, mayBeReconnecting } from "../peers/cut-off.ts";
 import type { Peer } from "../peers/peers.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
-import { canWriteRecord, claimAddress, releaseAddress, requestRead } from "./api-calls.ts";
+import { canWriteRecord, claimAddress, handOverTo, releaseAddress, requestRead } from "./api-calls.ts";
 import { ownCandidate, responsiveFilter } from "./candidate-order.ts";
 import {
   announceAsHolder,
+  deferredSuccessor,
   type ElectionContext,
   endTask,
   isDueElseWake,
@@ -50,11 +53,18 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
     return;
   }
   checkKubelets(context, peerMacs);
-  if (task.reason === "after-idle") {
-    onIdleProbeResult(context, peerMacs, foreignMacs[0]);
-    return;
-  }
-  const holderMac = findHolderReply(context, result.replies);
+  if (task.reason === "after-idle") onIdleProbeResult(context, peerMacs, foreignMacs[0]);
+  else if (task.reason === "after-link-loss") onLinkLossProbeResult(context, peerMacs);
+  else onClaimProbeResult(context, { reason: task.reason, to: task.to }, { ...result, peerMacs, foreignMacs });
+}
+
+function onClaimProbeResult(
+  context: ElectionContext,
+  task: { readonly reason: MoveReason; readonly to: string | undefined },
+  { replies, peerMacs, foreignMacs }: Readonly<Record<"replies" | "peerMacs" | "foreignMacs", readonly string[]>>,
+): void {
+  const { state } = context;
+  const holderMac = findHolderReply(context, replies);
   if (holderMac !== undefined) {
     // The holder's speaker is alive and has only lost the API server. Do not move the address while it may recover,
     // unless its kubelet still reaches the API server. Probe it again every `cutOffRetryMs`.
@@ -72,7 +82,7 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
     requestRead(context, "refresh");
     retryAfter(context, TIMES.peerRetryMs);
     return;
-  }
+  } else if (task.reason === "holder-lease-expired" && retryIfLinkUnsettled(context)) return;
   const foreignMac = foreignMacs[0];
   if (foreignMac !== undefined) state.foreignHost = { mac: foreignMac, sinceMs: context.now };
   if ((state.record?.node ?? "") === "" && foreignMac !== undefined) {
@@ -81,6 +91,22 @@ export function onProbeResult(context: ElectionContext, result: ProbeResult): vo
   }
   if (foreignMac === undefined) state.foreignHost = undefined;
   takeOverAfterProbe(context, task.reason);
+}
+
+/** The holder may be alive behind a switch that has just rebooted. Returns whether this node must probe again. */
+function retryIfLinkUnsettled(context: ElectionContext): boolean {
+  const waitMs = linkSettledMs(context.view, ownCandidate(context)?.interface ?? "") - context.now;
+  if (waitMs > 0) retryAfter(context, Math.min(waitMs, TIMES.peerRetryMs));
+  return waitMs > 0;
+}
+
+/** Completes a deferred hand-over if the successor has taken the address, and cancels it if no peer has. */
+function onLinkLossProbeResult(context: ElectionContext, peerMacs: readonly string[]): void {
+  const next = deferredSuccessor(context);
+  const holderMacs = peerMacs.filter((mac) => couldBeHolder(context, mac));
+  if (next === undefined || holderMacs.length === 0) context.state.deferredHandOver = undefined;
+  else if (holderMacs.includes(next.mac)) handOverTo(context, next, "hand-over-not-candidate");
+  else retryAfter(context, TIMES.peerRetryMs);
 }
 
 /** The MAC with which the recorded holder replied: the one in the record, or that of another of its interfaces. */

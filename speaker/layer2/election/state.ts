@@ -1,8 +1,10 @@
 /** The state of the election for one address, as one immutable value. Times are monotonic milliseconds. */
+
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import { type Holder, requestedMoveTarget, type VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { LastResortRank } from "../../eligibility/node.ts";
+import type { Candidate } from "../candidates/order.ts";
 import type { FaultReason, MoveReason } from "../reasons.ts";
 
 /** How this node announces the address, as last sent to the frame worker. */
@@ -94,9 +96,10 @@ type Task =
  * Why the address is probed:
  * - a MoveReason: before this node takes the address;
  * - "resume-without-api": before it announces again although the API server cannot confirm that it is still the holder;
+ * - "after-link-loss": to decide on a deferred hand-over;
  * - "after-idle": after a time without endpoints.
  */
-export type ProbeReason = MoveReason | "resume-without-api" | "after-idle";
+export type ProbeReason = MoveReason | "resume-without-api" | "after-link-loss" | "after-idle";
 
 export type ReadReason =
   /** An event had a lower epoch than one already seen: a lagging server, or a restored etcd. */
@@ -206,6 +209,8 @@ interface ForeignHostState {
    * without replies, or when a node announces the address.
    */
   readonly idleEndedMs: number | undefined;
+  /** The hand-over that this node put off while the record had this epoch. See `deferHandOver`. */
+  readonly deferredHandOver: { readonly epoch: number; readonly to: Candidate } | undefined;
   /**
    * Set while the address has no candidate and this node periodically probes it for foreign hosts. `id` identifies the
    * probe in flight, and is 0 if there is none. `lastProbedMs` is the time of the last result.
@@ -281,6 +286,7 @@ export function initialAddressState(vip: VirtualIP, now: number): AddressState {
     foreignHost: undefined,
     idleSinceMs: undefined,
     idleEndedMs: undefined,
+    deferredHandOver: undefined,
     foreignHostCheck: undefined,
     postedConditions: [],
     lastRequestId: 0,

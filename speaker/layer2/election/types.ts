@@ -1,9 +1,11 @@
 /** The election's inputs and effects, and its view of the speaker that it runs in. */
+
 import type { DesiredCondition } from "../../../lib/model/conditions.ts";
 import type { Condition } from "../../../lib/model/meta.ts";
 import type { Holder, VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { PeersState } from "../../lease/peer-leases.ts";
 import type { ProbeRequest } from "../outgoing/prober.ts";
+import type { ClusterLink } from "../peers/cluster-link.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
@@ -131,6 +133,7 @@ export interface SpeakerView {
   /** When the node's Lease was marked to tell peers that it is shutting down; -Infinity if it has not been. */
   readonly leavingPublishedMs: number;
   readonly hasProxyStopped: boolean;
+  readonly clusterLink: ClusterLink;
   readonly peers: Peers;
   /** These two are consulted only when a probe returns, so a change need not run the elections. */
   readonly kubeletChecks: KubeletChecks;

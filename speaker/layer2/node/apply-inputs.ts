@@ -15,6 +15,7 @@ import {
 } from "../candidates/kernel-replies.ts";
 import { addSameSegmentPair, retainValidPairs } from "../candidates/segments.ts";
 import type { Input } from "../election/types.ts";
+import { updateClusterLink } from "../peers/cluster-link.ts";
 import { onConnectivityChanged } from "../peers/connectivity.ts";
 import { onKubeletLease } from "../peers/cut-off.ts";
 import { inheritDeadNodes, onPeerReply } from "../peers/dead-nodes.ts";
@@ -43,7 +44,7 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
   for (const input of inputs) applyInput(batch, input, now);
   storeWatchedObjects(batch, before, inputs);
   if (batch.state.linksLoaded && ownInternalIps(batch.state).join() !== ownInternalIps(before).join())
-    onLinks(batch, batch.state.links);
+    onLinks(batch, batch.state.links, now);
   updateKernelAddresses(batch, before);
   // Run the timer that checks peers' Leases if it is due. A Lease update in this batch may have postponed the timer,
   // but it must still fire if it was already due.
@@ -179,7 +180,7 @@ function onWorkerMessage(batch: Batch, message: FromWorker, now: number): void {
   const { state } = batch;
   switch (message.type) {
     case "links":
-      onLinks(batch, message.links);
+      onLinks(batch, message.links, now);
       return;
     case "applied":
       onTableApplied(batch, message.generation);
@@ -248,7 +249,7 @@ function ownInternalIps({ nodes, node }: SpeakerState): readonly string[] {
   return nodes.get(node)?.internalIps ?? [];
 }
 
-function onLinks(batch: Batch, links: SpeakerState["links"]): void {
+function onLinks(batch: Batch, links: SpeakerState["links"], now: number): void {
   const { state } = batch;
   const linkInfo = usableInterfaces(links, ownInternalIps(state));
   const isUnchanged = state.linksLoaded && JSON.stringify(linkInfo) === JSON.stringify(publishedInterfaces(state));
@@ -262,6 +263,7 @@ function onLinks(batch: Batch, links: SpeakerState["links"]): void {
     ...state,
     linksLoaded: true,
     links,
+    clusterLink: updateClusterLink(state.clusterLink, links, ownInternalIps(state), now),
     interfaces,
     sameSegmentPairs,
     reachedPaths,

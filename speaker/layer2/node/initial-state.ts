@@ -5,6 +5,7 @@
 
 import { initialPeers } from "../../lease/peer-leases.ts";
 import { NO_SAME_SEGMENT_PAIRS } from "../candidates/segments.ts";
+import { INITIAL_CLUSTER_LINK } from "../peers/cluster-link.ts";
 import { INITIAL_SCAN } from "../scan/scan.ts";
 import type { SpeakerState } from "./state.ts";
 import { initialView } from "./view.ts";
@@ -32,6 +33,7 @@ export function initialSpeakerState(
     selectorLabels: new Set(),
     endpoints: new Map(),
     interfaces: [],
+    clusterLink: INITIAL_CLUSTER_LINK,
     sameSegmentPairs: NO_SAME_SEGMENT_PAIRS,
     reachedPaths: new Set(),
     // Assume that kube-proxy is healthy until the health monitor reports.

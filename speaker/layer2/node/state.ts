@@ -25,6 +25,7 @@ import type { SameSegmentPairs } from "../candidates/segments.ts";
 import type { AddressState } from "../election/state.ts";
 import type { Effect, ReadResult, SpeakerView, WriteResult } from "../election/types.ts";
 import type { BrokenPaths } from "../peers/broken-paths.ts";
+import type { ClusterLink } from "../peers/cluster-link.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { DeadNodes } from "../peers/dead-nodes.ts";
@@ -63,6 +64,7 @@ export interface SpeakerState {
   readonly selectorLabels: ReadonlySet<string>;
   readonly endpoints: ReadonlyMap<string, ServiceEndpoints>;
   readonly interfaces: readonly NodeInterface[];
+  readonly clusterLink: ClusterLink;
   /** Which interfaces the worker found to share an L2 segment. Bounded by the number of interface pairs. */
   readonly sameSegmentPairs: SameSegmentPairs;
   /**

@@ -1,6 +1,8 @@
 /** Builds the SpeakerView, the node-wide state that every election reads. */
+
 import { initialPeers } from "../../lease/peer-leases.ts";
 import type { SpeakerView } from "../election/types.ts";
+import { INITIAL_CLUSTER_LINK } from "../peers/cluster-link.ts";
 import type { SpeakerState } from "./state.ts";
 
 /** The view of a process that has just started and may not act yet. */
@@ -17,6 +19,7 @@ export function initialView(node: string, instance: string): SpeakerView {
     handingOverAll: false,
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     hasProxyStopped: false,
+    clusterLink: INITIAL_CLUSTER_LINK,
     peers: new Map(),
     kubeletChecks: new Map(),
     peerLeases: initialPeers(node, 0),
@@ -52,6 +55,7 @@ export function buildView(state: SpeakerState): SpeakerView {
     handingOverAll: isHandingOverAll,
     leavingPublishedMs: shutdown?.kind === "handing-over" ? shutdown.leavingPublishedMs : Number.NEGATIVE_INFINITY,
     hasProxyStopped: state.hasProxyStopped,
+    clusterLink: state.clusterLink,
     peers: state.peers,
     kubeletChecks: state.kubeletChecks,
     peerLeases: state.peerLeases,
@@ -76,6 +80,7 @@ export function viewChanged(view: SpeakerView, before: SpeakerView): boolean {
     view.hasApi !== before.hasApi ||
     view.handingOverAll !== before.handingOverAll ||
     view.hasProxyStopped !== before.hasProxyStopped ||
+    view.clusterLink !== before.clusterLink ||
     view.peers !== before.peers ||
     view.segments !== before.segments ||
     view.connectivity !== before.connectivity ||
