@@ -26,7 +26,7 @@ import { onScanProbeResult } from "../scan/scan.ts";
 import type { FromWorker } from "../worker/messages.ts";
 import { type Batch, queueInput } from "./batch.ts";
 import { publishedInterfaces } from "./node-info.ts";
-import { FULL_RELIST_INTERVAL_MS, type SpeakerInput, type SpeakerState } from "./state.ts";
+import { FULL_RELIST_INTERVAL_MS, type HostInput, type SpeakerInput, type SpeakerState } from "./state.ts";
 import { awaitedGeneration } from "./table.ts";
 import { storeWatchedObjects } from "./watched-objects.ts";
 
@@ -81,27 +81,6 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "synced":
       batch.state = { ...batch.state, synced: true };
       break;
-    case "proxy":
-      batch.state = { ...batch.state, proxyReady: input.ready };
-      break;
-    case "proxy-process":
-      batch.state = { ...batch.state, hasProxyStopped: input.hasStopped };
-      break;
-    case "uplink":
-      batch.state = { ...batch.state, uplinkLost: new Set(input.lost) };
-      break;
-    case "gateways":
-      batch.state = { ...batch.state, gateways: input.byInterface };
-      break;
-    case "arp-ignore":
-      batch.state = { ...batch.state, arpIgnore: input.byInterface };
-      break;
-    case "local-routes":
-      batch.state = { ...batch.state, localRoutes: parseNetworkRanges(input.networks) };
-      break;
-    case "reverse-path-drops":
-      batch.state = { ...batch.state, reversePathDrops: input.byInterface };
-      break;
     case "worker":
       onWorkerMessage(batch, input.message, now);
       break;
@@ -125,7 +104,28 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
     case "tick":
       break;
     default:
-      assertNever(input);
+      batch.state = { ...batch.state, ...hostChanges(input) };
+  }
+}
+
+function hostChanges(input: HostInput): Partial<SpeakerState> {
+  switch (input.type) {
+    case "proxy":
+      return { proxyReady: input.ready };
+    case "proxy-process":
+      return { hasProxyStopped: input.hasStopped };
+    case "uplink":
+      return { uplinkLost: new Set(input.lost) };
+    case "gateways":
+      return { gateways: input.byInterface };
+    case "arp-ignore":
+      return { arpIgnore: input.byInterface };
+    case "local-routes":
+      return { localRoutes: parseNetworkRanges(input.networks) };
+    case "reverse-path-drops":
+      return { reversePathDrops: input.byInterface };
+    default:
+      return assertNever(input);
   }
 }
 

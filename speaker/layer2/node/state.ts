@@ -176,6 +176,18 @@ interface ListenSet {
   readonly sentMs: number;
 }
 
+/** What the speaker reads from its node's kernel and kube-proxy. */
+export type HostInput =
+  | { readonly type: "arp-ignore"; readonly byInterface: ReadonlyMap<string, number> }
+  | { readonly type: "local-routes"; readonly networks: readonly string[] }
+  /** The clients whose packets the kernel's reverse path filter drops. */
+  | { readonly type: "reverse-path-drops"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
+  | { readonly type: "proxy"; readonly ready: boolean }
+  | { readonly type: "proxy-process"; readonly hasStopped: boolean }
+  /** The interfaces whose gateway has stopped replying, sorted. */
+  | { readonly type: "uplink"; readonly lost: readonly string[] }
+  | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> };
+
 export type SpeakerInput =
   | WatchEvent
   /** An input for the state machine that tracks which peers still renew their Leases. */
@@ -184,16 +196,8 @@ export type SpeakerInput =
   | { readonly type: "own-lease"; readonly phase: OwnLease["phase"]; readonly adopted: boolean }
   | { readonly type: "api"; readonly up: boolean }
   | { readonly type: "worker"; readonly message: FromWorker }
-  | { readonly type: "arp-ignore"; readonly byInterface: ReadonlyMap<string, number> }
-  | { readonly type: "local-routes"; readonly networks: readonly string[] }
-  /** The clients whose packets the kernel's reverse path filter drops. */
-  | { readonly type: "reverse-path-drops"; readonly byInterface: Readonly<Record<string, ReversePathDrop>> }
-  | { readonly type: "proxy"; readonly ready: boolean }
-  | { readonly type: "proxy-process"; readonly hasStopped: boolean }
+  | HostInput
   | { readonly type: "avoid-dead-nodes"; readonly isEnabled: boolean }
-  /** The interfaces whose gateway has stopped replying, sorted. */
-  | { readonly type: "uplink"; readonly lost: readonly string[] }
-  | { readonly type: "gateways"; readonly byInterface: ReadonlyMap<string, Gateway> }
   /** The result of reading a VirtualIP from the API server. */
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
   /** The result of a successful "read-kubelet-lease". */
