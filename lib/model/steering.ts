@@ -28,6 +28,8 @@ export interface SteeringReport {
     readonly node: string;
     /** Of the dead node's Lease. The next speaker on the reporting node goes on steering while it is unchanged. */
     readonly renewTime: string;
+    /** Its kubelet has stopped, or it has never replied. It may be alive, and `renewTime` is "". */
+    readonly isSuspected?: true;
     /** The first STEERED_ADDRESSES_MAX. */
     readonly addresses: readonly string[];
   }[];
@@ -43,10 +45,11 @@ export function readSteeringReport(lease: {
   if (report === undefined) return undefined;
   const deadNodes = items(report["deadNodes"])
     .map(fields)
-    .map(({ node, renewTime, addresses }) => ({
+    .map(({ node, renewTime, addresses, isSuspected }) => ({
       node: asText(node) ?? "",
       renewTime: asText(renewTime) ?? "",
       addresses: texts(addresses),
+      ...(isSuspected === true ? { isSuspected } : {}),
     }));
   return { instance, isWorking: report["isWorking"] === true, problem: asText(report["problem"]) ?? "", deadNodes };
 }

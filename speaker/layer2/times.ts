@@ -38,6 +38,8 @@ export const TIMES = {
    * holder's kernel keeps forwarding traffic meanwhile.
    */
   speakerRestartGraceMs: 2_000,
+  /** Used instead if the holder's kubelet has stopped. Nothing can restart the speaker, but it may only have stalled. */
+  speakerStallGraceMs: 400,
   /**
    * A new holder has this long to start announcing. The failure detectors of other nodes begin to probe the address
    * after this time, or as soon as they see the holder announce it.

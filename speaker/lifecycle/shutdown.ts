@@ -14,6 +14,11 @@ import { assertNever } from "../../lib/runtime/errors.ts";
  */
 const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
 /**
+ * The same wait in a reboot, after which the process exits. The API server has probably stopped with the kubelet. The
+ * node's pods are exiting, and the other nodes take over only once this one no longer replies.
+ */
+const NODE_STOPPING_TIMEOUT_MS = 200;
+/**
  * Once the next process is acting, this one keeps running for this long. Meanwhile both reply to ARP and NDP, with the
  * same MAC.
  */
@@ -83,6 +88,8 @@ interface Lifecycle {
 export interface ShutdownInputs {
   readonly shutdownRequested: boolean;
   readonly events: readonly LeaseEvent[];
+  /** The kubelet has stopped, so the signal came from the node's own shutdown. */
+  readonly isNodeStopping: boolean;
   /** Whether every address that another node can announce has been handed over, or is no longer announced here. */
   readonly allHandedOver: () => boolean;
 }
@@ -105,6 +112,8 @@ export function advanceShutdown<State extends Lifecycle>(
     case "requested":
       if (inputs.events.includes("lease-transferred")) return startLeaseTransfer(state, shutdown.sinceMs, inputs, now);
       if (inputs.events.includes("ended")) return exit(state, "handed-over", effects);
+      if (!inputs.events.includes("leaving") && inputs.isNodeStopping)
+        return now - shutdown.sinceMs < NODE_STOPPING_TIMEOUT_MS ? state : exit(state, "deadline", effects);
       if (!inputs.events.includes("leaving") && now - shutdown.sinceMs < HEARTBEAT_REPORT_TIMEOUT_MS) return state;
       // A process that never acted holds nothing, and may not even have started renewing the Lease.
       if (state.ownLease.phase === "waiting") return exit(state, "handed-over", effects);

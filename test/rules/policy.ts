@@ -61,6 +61,7 @@ export const owners: Readonly<Record<string, Owner>> = {
     files: [
       ...sockets.files,
       "speaker/bgp/io/**",
+      "speaker/layer2/io/kubelet-watcher.ts",
       "lib/kube/{connect,transport,user-timeout}.ts",
       "lib/program/health-probe.ts",
       "controller/dead-nodes/kubelet-ports.ts",
@@ -68,7 +69,7 @@ export const owners: Readonly<Record<string, Owner>> = {
       "cli/commands/ui.ts",
       "cli/connect/**",
     ],
-    reason: `${sockets.reason}; the API client opens its connections; the speaker checks kube-proxy; the controller connects to kubelets; the CLI checks whether an address is reachable, and forwards a port`,
+    reason: `${sockets.reason}; the API client opens its connections; the speaker checks kube-proxy; both programs connect to kubelets; the CLI checks whether an address is reachable, and forwards a port`,
   },
   "node:dgram": sockets,
   "node:tls": apiConnections,

@@ -9,9 +9,11 @@
  * move to it. So do the others, if it kept its carrier while it was cut off. An address also moves back to a returning
  * node that regains the API server seconds before the new holder does.
  */
+
 import type { Holder } from "../../../lib/model/virtual-ip.ts";
 import { assertNever } from "../../../lib/runtime/errors.ts";
 import { pathKey } from "../peers/path.ts";
+import { hasKubeletStopped } from "../peers/suspects.ts";
 import { appliesToAddress, type EvaluatedVerdict } from "../peers/verdicts.ts";
 import type { MoveReason } from "../reasons.ts";
 import { TIMES } from "../times.ts";
@@ -51,7 +53,7 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   if (shouldDeferOnBrokenPath(context, iface, record.node, verdict)) return undefined;
   const holderAnnouncedMs = lastAnnouncer?.node === record.node ? lastAnnouncer.atMs : Number.NEGATIVE_INFINITY;
   if (!appliesToAddress(verdict, state.address, Math.max(state.recordSeenMs, holderAnnouncedMs))) return undefined;
-  const failedAtMs = verdict.sinceMs + (verdict.kind === "gone" ? 0 : TIMES.speakerRestartGraceMs);
+  const failedAtMs = verdict.sinceMs + recoveryGraceMs(context, verdict);
   const turnMs = failedAtMs + rank * TIMES.detectorRankDelayMs;
   const recentAnnouncer =
     lastAnnouncer !== undefined && lastAnnouncer.atMs >= state.recordSeenMs ? lastAnnouncer : undefined;
@@ -73,6 +75,13 @@ export function detectedHolderFailure(context: ElectionContext, iface: LocalInte
   }
   const graceEndsMs = recentAnnouncer === undefined ? state.recordSeenMs + TIMES.newRecordGraceMs : 0;
   return { reason, notBeforeMs: Math.max(turnMs, graceEndsMs), probeFirst: false };
+}
+
+function recoveryGraceMs({ view, now }: ElectionContext, { kind, node }: EvaluatedVerdict): number {
+  if (kind === "gone") return 0;
+  return kind === "silent" && hasKubeletStopped(view, node, now)
+    ? TIMES.speakerStallGraceMs
+    : TIMES.speakerRestartGraceMs;
 }
 
 /**

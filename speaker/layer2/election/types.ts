@@ -9,6 +9,7 @@ import type { ClusterLink } from "../peers/cluster-link.ts";
 import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { Peers } from "../peers/peers.ts";
+import type { ClosedKubelets } from "../peers/suspects.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { MoveReason, WithdrawalReason } from "../reasons.ts";
 import type { ClaimKind } from "../responder/responder.ts";
@@ -134,6 +135,7 @@ export interface SpeakerView {
   readonly leavingPublishedMs: number;
   readonly hasProxyStopped: boolean;
   readonly clusterLink: ClusterLink;
+  readonly closedKubelets: ClosedKubelets;
   readonly peers: Peers;
   /** These two are consulted only when a probe returns, so a change need not run the elections. */
   readonly kubeletChecks: KubeletChecks;

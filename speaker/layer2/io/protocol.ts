@@ -8,6 +8,7 @@ import { uptime } from "node:os";
 import type { DhcpPoolRequest } from "../../../lib/model/dhcp.ts";
 import { DEFAULT_LEASE_SECONDS } from "../../../lib/model/lease-seconds.ts";
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
+import { systemScheduler } from "../../../lib/runtime/scheduler.ts";
 import { uplinkTargets } from "../../eligibility/uplink.ts";
 import { startUplinkMonitor } from "../../host/uplink-monitor.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
@@ -20,6 +21,7 @@ import { type DhcpRole, findDhcpRole } from "../node/dhcp-client.ts";
 import type { SpeakerState } from "../node/state.ts";
 import { FramePort } from "../worker/frame-port.ts";
 import { heartbeatEventToInputs } from "./heartbeat-inputs.ts";
+import { KubeletWatcher, openConnection } from "./kubelet-watcher.ts";
 import { Layer2Membership } from "./layer2-membership.ts";
 import { Layer2Speaker } from "./layer2-speaker.ts";
 
@@ -67,6 +69,13 @@ export class Layer2Protocol implements Protocol {
       setScope: (scope) => watches.setScope(scope),
       publish: (isInLayer2) => heartbeat.setInLayer2(isInLayer2),
     });
+    const kubelets = new KubeletWatcher({
+      clock,
+      scheduler: systemScheduler,
+      openConnection,
+      post: (input) => this.#speaker.post(input),
+    });
+    this.onStep(() => kubelets.update(this.state));
     if (flags.announceEvery > 0) setInterval(() => this.#speaker.announceAgain(), flags.announceEvery * 1_000);
   }
 

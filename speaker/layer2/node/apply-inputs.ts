@@ -21,6 +21,7 @@ import { onKubeletLease } from "../peers/cut-off.ts";
 import { inheritDeadNodes, onPeerReply } from "../peers/dead-nodes.ts";
 import { keepPathsWithCarrier, pathKey, withoutPath } from "../peers/path.ts";
 import { reachedPathsWithCarrier } from "../peers/segment-names.ts";
+import { onKubeletPort } from "../peers/suspects.ts";
 import { onVerdict } from "../peers/verdicts.ts";
 import { onScanProbeResult } from "../scan/scan.ts";
 import type { FromWorker } from "../worker/messages.ts";
@@ -92,6 +93,9 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       break;
     case "kubelet-lease":
       batch.state = { ...batch.state, kubeletChecks: onKubeletLease(batch.state.kubeletChecks, input, now) };
+      break;
+    case "kubelet-port":
+      batch.state = { ...batch.state, closedKubelets: onKubeletPort(batch.state, input, now) };
       break;
     case "lease-event":
       batch.events.push(input.event);

@@ -55,6 +55,7 @@ export function initialSpeakerState(
     connectivity: new Map(),
     segments: {},
     verdicts: new Map(),
+    closedKubelets: new Map(),
     deadNodes: new Map(),
     avoidedNodes: new Map(),
     brokenPaths: new Map(),

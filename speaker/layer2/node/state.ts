@@ -30,6 +30,7 @@ import type { Connectivity } from "../peers/connectivity.ts";
 import type { KubeletChecks } from "../peers/cut-off.ts";
 import type { DeadNodes } from "../peers/dead-nodes.ts";
 import type { Peers } from "../peers/peers.ts";
+import type { ClosedKubelets, KubeletPortStatus } from "../peers/suspects.ts";
 import type { Verdicts } from "../peers/verdicts.ts";
 import type { TableEntry } from "../responder/address-index.ts";
 import type { ScanState } from "../scan/scan.ts";
@@ -114,6 +115,7 @@ export interface SpeakerState {
   readonly segments: Readonly<Record<string, string>>;
   /** The failure detector's current verdicts. */
   readonly verdicts: Verdicts;
+  readonly closedKubelets: ClosedKubelets;
   /** See peers/dead-nodes.ts. Steering reads only `avoidedNodes`. */
   readonly deadNodes: DeadNodes;
   readonly avoidedNodes: AvoidedNodes;
@@ -202,6 +204,7 @@ export type SpeakerInput =
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
   /** The result of a successful "read-kubelet-lease". */
   | { readonly type: "kubelet-lease"; readonly node: string; readonly renewTime: string }
+  | { readonly type: "kubelet-port"; readonly node: string; readonly status: KubeletPortStatus }
   /** The result of writing `status.holder`. */
   | { readonly type: "written"; readonly name: string; readonly epoch: number; readonly result: WriteResult }
   /** The progress of shutdown, as reported by the heartbeat. */

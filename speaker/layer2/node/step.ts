@@ -27,6 +27,7 @@ import { refreshBrokenPaths } from "../peers/broken-paths.ts";
 import { keepExpiredPeers } from "../peers/cut-off.ts";
 import { judgePeers } from "../peers/dead-nodes.ts";
 import { buildMacOwners, evaluatePeers, mayPeersHaveChanged } from "../peers/peers.ts";
+import { hasKubeletStopped } from "../peers/suspects.ts";
 import { evaluateVerdicts } from "../peers/verdicts.ts";
 import { applyInputs } from "./apply-inputs.ts";
 import type { Batch } from "./batch.ts";
@@ -77,9 +78,11 @@ interface PhaseResult {
 function continueShutdown(
   { now, effects }: Step,
   state: SpeakerState,
-  { shutdownRequested, events }: Omit<ShutdownInputs, "allHandedOver">,
+  { shutdownRequested, events }: Pick<ShutdownInputs, "shutdownRequested" | "events">,
 ): SpeakerState {
-  return advanceShutdown(state, { shutdownRequested, events, allHandedOver: () => allHandedOver(state) }, now, effects);
+  const isNodeStopping = hasKubeletStopped(state, state.node, now);
+  const inputs = { shutdownRequested, events, isNodeStopping, allHandedOver: () => allHandedOver(state) };
+  return advanceShutdown(state, inputs, now, effects);
 }
 
 /**

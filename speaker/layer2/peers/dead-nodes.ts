@@ -11,13 +11,15 @@
  * - A node that loses both the announcing network and the API server counts as dead, even if its pods use another
  *   network. Their connections are reset.
  */
+
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { readSteeringReport } from "../../../lib/model/steering.ts";
 import { type AvoidedNode, type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
-import { hasMissedRenewal, isWatchOutage, type PeersState } from "../../lease/peer-leases.ts";
+import { hasMissedRenewal, isWatchOutage } from "../../lease/peer-leases.ts";
 import type { OwnLease } from "../../lifecycle/shutdown.ts";
 import { pathKey } from "./path.ts";
 import type { Peers } from "./peers.ts";
+import { findSuspects, type SuspectView } from "./suspects.ts";
 import type { EvaluatedVerdict, Verdicts } from "./verdicts.ts";
 
 /** A verdict that ends sooner was ended by a reply, not by its expiry, and no node reboots in that time. */
@@ -31,12 +33,9 @@ const LAST_REPLY_SLACK_MS = 5_000;
 const CONFIRM_MS = 3_100;
 
 /** The parts of the main loop's state that show which nodes are dead. */
-export interface PeerView {
+export interface PeerView extends SuspectView {
   readonly peers: Peers;
-  readonly peerLeases: PeersState;
   readonly verdicts: Verdicts;
-  /** The paths on which a peer has ever replied. */
-  readonly reachedPaths: ReadonlySet<string>;
   readonly listening: { readonly interfaces: readonly string[] };
 }
 
@@ -62,7 +61,8 @@ export interface Judgement {
 /** Each map stays the same object unless its content changes. */
 export function judgePeers(state: PeerView & Judgement, now: number): Judgement {
   const deadNodes = updateDeadNodes(state.deadNodes, state, now);
-  return { deadNodes, avoidedNodes: keepIfEqual(state.avoidedNodes, nodesToAvoid(deadNodes, state)) };
+  const avoided = nodesToAvoid(deadNodes, state, findSuspects(state, state.avoidedNodes, now));
+  return { deadNodes, avoidedNodes: keepIfEqual(state.avoidedNodes, avoided) };
 }
 
 /**
@@ -75,7 +75,7 @@ export function inheritDeadNodes(
 ): DeadNodes {
   if (ownLease.phase === "acting" || lease.instance === instance || lease.instance === "") return deadNodes;
   const inherited = { state: "dead", instance: "", sinceMs: Number.NEGATIVE_INFINITY } as const;
-  const reported = readSteeringReport(lease)?.deadNodes ?? [];
+  const reported = readSteeringReport(lease)?.deadNodes.filter(({ isSuspected }) => !isSuspected) ?? [];
   return new Map<string, DeadNode>([
     ...reported.map(({ node, renewTime }) => [node, { ...inherited, renewTime }] as const),
     ...deadNodes,
@@ -148,16 +148,25 @@ function isGoneEverywhere({ listening, reachedPaths, verdicts }: PeerView, node:
   return paths.every((path) => !reachedPaths.has(path) || verdicts.get(path)?.kind === "gone");
 }
 
+const SUSPECTED: AvoidedNode = { state: "suspected", renewTime: "" };
+
 /**
- * The dead nodes to steer around. There are none if more than half of the running nodes seem dead, since this node is
- * then more likely the one that is cut off. Nodes that are NotReady are left out of both counts.
+ * The nodes to steer around. There are none if more than half of the running nodes seem dead, since this node is then
+ * more likely the one that is cut off. Suspects are added only if that leaves half of the nodes in use. Nodes that are
+ * NotReady are left out of the counts.
  */
-export function nodesToAvoid(dead: AvoidedNodes, { peers, peerLeases }: PeerView): AvoidedNodes {
-  if (dead.size === 0) return dead;
-  const known = new Map(dead.entries().filter(([node]) => peerLeases.peers.has(node)));
-  const running = [...peers].filter(
-    ([name, { isVoter, node }]) => node?.ready === true && (isVoter || known.has(name)),
-  );
-  const deadCount = running.filter(([name]) => isDead(known.get(name))).length;
-  return deadCount * 2 > running.length + 1 ? new Map() : known;
+export function nodesToAvoid(dead: AvoidedNodes, view: PeerView, suspects: readonly string[] = []): AvoidedNodes {
+  if (dead.size === 0 && suspects.length === 0) return dead;
+  const known = new Map(dead.entries().filter(([node]) => view.peerLeases.peers.has(node)));
+  if (isMajority(known, view)) return new Map();
+  const withSuspects = new Map(known);
+  for (const node of suspects) if (!isDead(known.get(node))) withSuspects.set(node, SUSPECTED);
+  return isMajority(withSuspects, view) ? known : withSuspects;
+}
+
+function isMajority(avoided: AvoidedNodes, { peers, peerLeases }: PeerView): boolean {
+  const others = peers.values().filter(({ name, isVoter, node }) => node?.ready && (isVoter || avoided.has(name)));
+  const running = [peerLeases.self, ...others.map(({ name }) => name)];
+  const down = running.filter((name) => avoided.has(name) && avoided.get(name)?.state !== "restarted");
+  return down.length * 2 > running.length;
 }

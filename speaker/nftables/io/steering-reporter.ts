@@ -49,7 +49,7 @@ export class SteeringReporter {
     const addresses = new Map<string, Set<string>>();
     for (const { address, dead } of isWorking ? steered : [])
       for (const { node } of dead) addresses.getOrInsertComputed(node, () => new Set()).add(address);
-    this.#reportChanges(addresses);
+    this.#reportChanges(addresses, deadNodes);
     featureWorking.set({ feature: "avoidDeadNodes" }, Number(isWorking));
     const problem = cause === undefined ? "" : `avoidDeadNodes does not work: ${cause}`;
     if (problem !== "" && problem !== this.#report?.problem) this.#warn("NftablesUnavailable", problem);
@@ -57,13 +57,14 @@ export class SteeringReporter {
       node,
       renewTime: deadNodes.get(node)?.renewTime ?? "",
       addresses: [...all].slice(0, STEERED_ADDRESSES_MAX),
+      ...(deadNodes.get(node)?.state === "suspected" ? ({ isSuspected: true } as const) : {}),
     }));
     const report = { instance, isWorking, problem, deadNodes: reported };
     if (JSON.stringify(report) !== JSON.stringify(this.#report)) onReport(JSON.stringify(report));
     this.#report = report;
   }
 
-  #reportChanges(after: ReadonlyMap<string, ReadonlySet<string>>): void {
+  #reportChanges(after: ReadonlyMap<string, ReadonlySet<string>>, deadNodes: AvoidedNodes): void {
     for (const [node, addresses] of this.#addresses) {
       for (const address of addresses) addressSteered.remove({ address, dead_node: node });
       if (!after.has(node)) this.#options.log.info({ deadNode: node }, "Stopped steering around the node's pods");
@@ -73,9 +74,13 @@ export class SteeringReporter {
       const added = [...addresses.difference(this.#addresses.get(node) ?? new Set())];
       if (added.length === 0) continue;
       const list = joinWithLimit(added, MAX_ADDRESSES_PER_MESSAGE);
+      const finding =
+        deadNodes.get(node)?.state === "suspected"
+          ? "may be rebooting or off (its kubelet accepts no connections)"
+          : "seems dead";
       this.#warn(
         "AvoidingDeadNode",
-        `Node ${node} seems dead, so new connections to ${list} go to pods on other nodes`,
+        `Node ${node} ${finding}, so new connections to ${list} go to pods on other nodes`,
       );
     }
     this.#addresses = after;

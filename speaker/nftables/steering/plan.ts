@@ -12,7 +12,7 @@
 import { type Family, formatIp, parseIp } from "../../../lib/address/ip.ts";
 import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import type { ServicePort } from "../../../lib/model/service.ts";
-import { type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
+import { type AvoidedNode, type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { toDisjointRanges } from "../addresses.ts";
 import type { ServiceSummary } from "./services.ts";
@@ -69,12 +69,16 @@ function planPort(
   const family = familyOf(address);
   const slices = slicesOf(service.key);
   const isOnDeadNode = ({ node }: { readonly node: string }) => isDead(deadNodes.get(node));
+  const mayBeDead = (one: { readonly node: string }) =>
+    isOnDeadNode(one) || deadNodes.get(one.node)?.state === "suspected";
   const id = { address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port } as const;
   const hasRule = ruleLifetimes.has(portKey(id));
-  if (!hasRule && !slices.some(({ endpoints }) => endpoints.some(isOnDeadNode))) return undefined;
-  const backends = backendsOf(withoutReusedIps(slices, isOnDeadNode), port, family);
-  const dead = backends.filter(isOnDeadNode);
-  const ready = backends.filter((backend) => backend.isReady && !isOnDeadNode(backend));
+  if (!hasRule && !slices.some(({ endpoints }) => endpoints.some(mayBeDead))) return undefined;
+  const backends = backendsOf(withoutReusedIps(slices, mayBeDead), port, family);
+  // The pods on a suspected node stay in use if there are no others.
+  const isAvoided = backends.some((backend) => backend.isReady && !mayBeDead(backend)) ? mayBeDead : isOnDeadNode;
+  const dead = backends.filter(isAvoided);
+  const ready = backends.filter((backend) => backend.isReady && !isAvoided(backend));
   // Pods on a node that has just restarted may be listed from before, so they are the last resort.
   const trusted = ready.filter(({ node }) => !deadNodes.has(node));
   const live = trusted.length > 0 ? trusted : ready;
@@ -139,14 +143,22 @@ export function planRuleLifetimes(
 }
 
 /**
- * The conntrack entries to delete, as keys for `isDoomed`. Deleting a UDP or unanswered entry only makes the next packet
- * choose a pod again, so that happens at once. Deleting any other resets its connection, and waits for a confirmation.
+ * Which conntrack entries are deleted. Deleting an unanswered one only makes the next packet choose a pod again. An
+ * answered UDP flow moves to another pod, and an open TCP connection is reset.
  */
+const DELETED_KINDS: Readonly<Record<AvoidedNode["state"], readonly ("unanswered" | "udp" | "open")[]>> = {
+  suspected: ["unanswered"],
+  dead: ["unanswered", "udp"],
+  confirmed: ["unanswered", "udp", "open"],
+  restarted: [],
+};
+
+/** The conntrack entries to delete, as keys for `isDoomed`. */
 export function planDeletions(ports: readonly AffectedPort[], deadNodes: AvoidedNodes): ReadonlySet<string> {
   return new Set(
     ports.flatMap((port) =>
       port.dead.flatMap(({ ip, node }) => {
-        const kinds = deadNodes.get(node)?.state === "confirmed" ? ["harmless", "open"] : ["harmless"];
+        const kinds = DELETED_KINDS[deadNodes.get(node)?.state ?? "restarted"];
         return kinds.map((kind) => `${portKey(port)} ${ip} ${kind}`);
       }),
     ),
@@ -158,10 +170,11 @@ export function planDeletions(ports: readonly AffectedPort[], deadNodes: Avoided
  * loses and regains its confirmation every few seconds, and must not read all conntrack entries each time.
  */
 export function rememberDeletions(done: ReadonlySet<string>, planned: ReadonlySet<string>): ReadonlySet<string> {
-  return planned.union(new Set(done.values().filter((key) => planned.has(key.replace(/open$/, "harmless")))));
+  return planned.union(new Set(done.values().filter((key) => planned.has(key.replace(/open$/, "udp")))));
 }
 
 export function isDoomed(entry: ConntrackEntry, deletions: ReadonlySet<string>): boolean {
-  const kind = entry.protocol === "tcp" && entry.hasSeenReply ? "open" : "harmless";
+  const answeredKind = entry.protocol === "tcp" ? "open" : "udp";
+  const kind = entry.hasSeenReply ? answeredKind : "unanswered";
   return deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);
 }

@@ -1,4 +1,5 @@
 /** States and inputs for the election's tests. Node `a` is this node, and `b` and `c` are its peers. */
+
 import type { Holder, VirtualIP } from "../../../../lib/model/virtual-ip.ts";
 import type { Candidate } from "../../../../speaker/layer2/candidates/order.ts";
 import type { Placement } from "../../../../speaker/layer2/candidates/placement.ts";
@@ -6,6 +7,7 @@ import type { AddressState } from "../../../../speaker/layer2/election/state.ts"
 import { initialAddressState } from "../../../../speaker/layer2/election/state.ts";
 import { type ElectionStep, stepElection } from "../../../../speaker/layer2/election/step.ts";
 import type { Effect, Input, SpeakerView } from "../../../../speaker/layer2/election/types.ts";
+import { INITIAL_CLUSTER_LINK } from "../../../../speaker/layer2/peers/cluster-link.ts";
 import type { Peer } from "../../../../speaker/layer2/peers/peers.ts";
 import { initialPeers } from "../../../../speaker/lease/peer-leases.ts";
 import { nodeObject } from "../../../sim/world/objects.ts";
@@ -62,6 +64,9 @@ export function createView(changes: Partial<SpeakerView> = {}): SpeakerView {
     handingOverAll: false,
     leavingPublishedMs: Number.NEGATIVE_INFINITY,
     peers: new Map([..."bc"].map((name) => [name, createPeer(name)])),
+    hasProxyStopped: false,
+    clusterLink: INITIAL_CLUSTER_LINK,
+    closedKubelets: new Map(),
     kubeletChecks: new Map(),
     peerLeases: initialPeers("a", 0),
     segments: {},
