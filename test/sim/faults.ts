@@ -3,6 +3,7 @@
  * several may overlap.
  */
 
+import { powerOff, reboot, rebootSwitch, stopK3s } from "./node-faults.ts";
 import { stallRepeatedly } from "./random/stalls.ts";
 import type { Cluster } from "./world/cluster.ts";
 
@@ -33,6 +34,9 @@ export const FAULTS = [
   "no-proxy-rules",
   "api-errors",
   "etcd-full",
+  "k3s-stop",
+  "reboot",
+  "switch-reboot",
 ] as const;
 
 /** Longer than the interval between invariant checks, even with hundreds of addresses. */
@@ -82,7 +86,7 @@ function durationMs(cluster: Cluster): number {
 }
 
 /** Injects a fault and returns the function that clears it. */
-type FaultInjector = (cluster: Cluster, node: string) => () => void;
+type FaultInjector = (cluster: Cluster, node: string, lengthMs: number) => () => void;
 
 const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
   stalls: stallRepeatedly,
@@ -172,16 +176,10 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
     cluster.kill(node);
     return () => restart(cluster, node);
   },
-  power: (cluster, node) => {
-    cluster.kill(node);
-    cluster.network.off.add(node);
-    cluster.unplug(node);
-    return () => {
-      cluster.network.off.delete(node);
-      cluster.plug(node);
-      restart(cluster, node);
-    };
-  },
+  power: (cluster, node) => powerOff(cluster, node),
+  "k3s-stop": (cluster, node) => stopK3s(cluster, node),
+  reboot,
+  "switch-reboot": (cluster, _, lengthMs) => rebootSwitch(cluster, lengthMs),
   "crash-and-restart": (cluster, node) => {
     const pod = cluster.podOf(node);
     cluster.kill(node);
@@ -241,7 +239,7 @@ const INJECTORS: Readonly<Record<Fault, FaultInjector>> = {
 };
 
 export function injectFault(cluster: Cluster, fault: Fault, node: string, lengthMs: number): void {
-  const clear = INJECTORS[fault](cluster, node);
+  const clear = INJECTORS[fault](cluster, node, lengthMs);
   // An empty event to check the invariants. With one speaker left, the next event may be hundreds of milliseconds away,
   // and a gap would be measured only from then.
   cluster.timeline.after(CHECK_DELAY_MS, () => {});

@@ -1,5 +1,6 @@
 import { planFaults } from "../faults.ts";
 import { allViolations } from "../fixtures.ts";
+import { checkAvoidedNodes } from "../invariants/avoided-nodes.ts";
 import { Cluster, type ClusterOptions } from "../world/cluster.ts";
 
 /**
@@ -55,6 +56,7 @@ export function randomRun(options: RunOptions): RunReport {
   const moves = cluster.moves.length;
   events += cluster.run(12_000);
   if (cluster.moves.length !== moves) violations.push(`${cluster.moves.length - moves} moves after convergence`);
+  if (options.avoidsDeadNodes === true) violations.push(...checkAvoidedNodes(cluster));
   const digest = cluster.transcript?.digest ?? "";
   return {
     seed: options.seed,

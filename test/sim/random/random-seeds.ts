@@ -55,7 +55,7 @@ export function testRandomFaults(seedFactor: number): void {
         ? Array.from({ length: Math.ceil(count * seedFactor) }, (_, index) => first + index)
         : [Number(singleSeed)];
     const startedMs = performance.now();
-    const reports = seeds.map((seed) => randomRun({ seed, ...options }));
+    const reports = seeds.map((seed) => randomRun({ seed, avoidsDeadNodes: seed % 4 >= 2, ...options }));
     for (const { seed, longest: ofRun } of reports) {
       for (const [bound, ms] of ofRun) if (ms > (longest.get(bound)?.ms ?? -1)) longest.set(bound, { ms, seed });
     }

@@ -2,14 +2,16 @@
  * A whole cluster simulated in one process from one seed: the speakers, the API server, the switch, and methods that
  * inject faults.
  */
+
 import type { Random } from "../../../lib/runtime/random.ts";
 import { seededRandom } from "../../seeded-random.ts";
 import { Invariants } from "../invariants/invariants.ts";
 import { type Mutation, NO_MUTATION } from "../mutation/mutation.ts";
 import { SimApi } from "./api.ts";
 import { SimHost } from "./host.ts";
+import { SimKubeletPorts } from "./kubelet-ports.ts";
 import { SimNetwork } from "./network.ts";
-import { endpointsOn, macOf, nodeObject, SERVICE, segmentOf, serviceAddress, virtualIP } from "./objects.ts";
+import { addressOf, endpointsOn, macOf, nodeObject, SERVICE, segmentOf, serviceAddress, virtualIP } from "./objects.ts";
 import { SimProcess } from "./process.ts";
 import { type Clocks, Timeline } from "./timeline.ts";
 import { Transcript } from "./transcript.ts";
@@ -38,7 +40,7 @@ export interface ClusterOptions {
   readonly drift?: number;
   /** The speakers probe as they do with markPodsNotReady. Default false. */
   readonly probesAllPeers?: boolean;
-  /** The speakers probe, and keep track of dead nodes, as they do with avoidDeadNodes. Default false. */
+  /** The speakers probe, and keep track of dead nodes, as with avoidDeadNodes. Nodes have an InternalIP. Default false. */
   readonly avoidsDeadNodes?: boolean;
   /** Default 10. */
   readonly leaseSeconds?: number;
@@ -73,6 +75,7 @@ export class Cluster {
   /** All segments, by the name of the nodes' interface on them. */
   readonly networks: ReadonlyMap<string, SimNetwork>;
   readonly api: SimApi;
+  readonly kubeletPorts: SimKubeletPorts;
   readonly invariants: Invariants;
   readonly moves: Move[] = [];
   readonly names: readonly string[];
@@ -93,6 +96,7 @@ export class Cluster {
   readonly #paused = new Set<string>();
   #instances = 0;
   #pods = 0;
+  #healings = 0;
   readonly #nodeOfMac: ReadonlyMap<string, string>;
   readonly #lastSeen = new Map<string, number>();
 
@@ -103,6 +107,7 @@ export class Cluster {
     this.random = seededRandom(options.seed ?? 1);
     this.names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
     this.network = this.#createSegment(0);
+    this.kubeletPorts = new SimKubeletPorts(this.network, this.timeline);
     const all = (options.secondSegmentAddresses ?? 0) > 0 ? [this.network, this.#createSegment(1)] : [this.network];
     this.networks = new Map(all.map((network) => [network.interface, network]));
     const watchLagMsMax = options.watchLagMsMax ?? WATCH_LAG_MS;
@@ -128,7 +133,7 @@ export class Cluster {
       const rate = 1 + drift * (2 * this.random() - 1);
       this.clocks.set(name, { rate, offsetMs: Math.floor(this.random() * 1e6), wallJumpMs: 0 });
     }
-    for (const name of this.names) this.api.putNode(name, nodeObject());
+    for (const name of this.names) this.#putNode(name, true);
     this.api.putEndpoints(SERVICE, endpointsOn(this.names));
     for (let index = 0; index < options.addresses; index++) this.api.putVip(virtualIP(serviceAddress(index), 0));
     for (let index = 0; index < (options.addresses6 ?? 0); index++) {
@@ -142,6 +147,10 @@ export class Cluster {
     this.hosts = all.flatMap((network) => hosts.map((name) => this.#createHost(name, network)));
     for (const name of this.names) this.start(name);
     this.#nodeController();
+  }
+
+  #putNode(node: string, ready: boolean): void {
+    this.api.putNode(node, nodeObject({ ready, internalIps: this.#options.avoidsDeadNodes ? [addressOf(node)] : [] }));
   }
 
   #nameInterfaces(): void {
@@ -189,6 +198,7 @@ export class Cluster {
       random: this.random,
       api: this.api,
       networks: this.networks,
+      kubeletPorts: this.kubeletPorts,
       clocks,
       mutation,
       onViolation: (message) => this.invariants.reportViolation(message),
@@ -292,9 +302,27 @@ export class Cluster {
     this.#reconnect();
   }
 
+  /** Starts or stops the node's kubelet and kube-proxy. */
+  setK3sRunning(node: string, isRunning: boolean): void {
+    if (isRunning) this.kubeletPorts.stopped.delete(node);
+    else this.kubeletPorts.stop(node);
+    for (const process of this.processes.get(node) ?? []) {
+      process.post({ type: "proxy", ready: isRunning });
+      process.post({ type: "proxy-process", hasStopped: !isRunning });
+    }
+  }
+
+  /** Schedules a later stage of a fault. */
+  afterUnlessHealed(delayMs: number, run: () => void): void {
+    const healings = this.#healings;
+    this.timeline.after(delayMs, () => healings === this.#healings && run());
+  }
+
   /** Clears all faults: every node that is not retired has a running speaker, and every network path works. */
   heal(): void {
+    this.#healings += 1;
     this.stalling.clear();
+    for (const node of this.kubeletPorts.stopped) this.setK3sRunning(node, true);
     for (const node of this.activeNodes) {
       for (const network of this.networks.values()) if (network.unplugged.has(node)) this.plug(node, network);
       this.api.cutOff.delete(node);
@@ -352,10 +380,10 @@ export class Cluster {
    */
   #nodeController(): void {
     for (const node of this.names) {
-      if (this.api.kubeletReaches(node)) this.#runKubelet(node);
+      if (this.api.kubeletReaches(node) && !this.kubeletPorts.stopped.has(node)) this.#runKubelet(node);
       if (!this.api.isHealthy) this.#lastSeen.set(node, this.timeline.now);
       const ready = this.timeline.now - (this.#lastSeen.get(node) ?? 0) < NOT_READY_MS;
-      if (ready !== this.api.nodes.get(node)?.ready) this.api.putNode(node, nodeObject({ ready }));
+      if (ready !== this.api.nodes.get(node)?.ready) this.#putNode(node, ready);
     }
     this.timeline.after(1_000, () => this.#nodeController());
   }

@@ -1,6 +1,8 @@
 /** One speaker process: the shipped main loop, heartbeat and worker core, with a simulated API server and network. */
+
 import { type Random, randomSeed } from "../../../lib/runtime/random.ts";
 import { heartbeatEventToInputs } from "../../../speaker/layer2/io/heartbeat-inputs.ts";
+import { KubeletWatcher } from "../../../speaker/layer2/io/kubelet-watcher.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { SpeakerEffect, SpeakerInput, SpeakerState } from "../../../speaker/layer2/node/state.ts";
 import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
@@ -14,6 +16,7 @@ import type { Mutation } from "../mutation/mutation.ts";
 import type { SimApi } from "./api.ts";
 import { SimHeartbeat } from "./heartbeat.ts";
 import { SimInformers } from "./informers.ts";
+import type { SimKubeletPorts } from "./kubelet-ports.ts";
 import type { SimNetwork } from "./network.ts";
 import { gatewayOn, link, managementLink } from "./objects.ts";
 import { postCondition, releasesWhileAnnouncing, SimRecords } from "./records.ts";
@@ -29,6 +32,7 @@ export interface ProcessOptions {
   readonly api: SimApi;
   /** The segments that the node is attached to, by interface name. */
   readonly networks: ReadonlyMap<string, SimNetwork>;
+  readonly kubeletPorts: SimKubeletPorts;
   readonly clocks: Clocks;
   readonly mutation: Mutation;
   readonly onViolation: (message: string) => void;
@@ -59,6 +63,7 @@ export class SimProcess {
   readonly #heartbeat: SimHeartbeat;
   readonly #informers: SimInformers;
   readonly #records: SimRecords;
+  readonly #kubelets: KubeletWatcher;
   readonly #acknowledger = new Acknowledger();
   readonly #options: ProcessOptions;
   readonly #time: MachineTime;
@@ -89,12 +94,26 @@ export class SimProcess {
       post: (input) => this.post(input),
       onLease: (lease) => this.#heartbeat.input({ type: "observed", lease }),
     });
+    this.#kubelets = new KubeletWatcher({
+      clock: { monotonicMs: () => timeline.now },
+      scheduler: { after: (delayMs, run) => this.#setTimer(delayMs, run) },
+      openConnection: options.kubeletPorts.connectFrom(node, (run) => this.runOrDefer(run)),
+      post: (input) => this.post(input),
+    });
     this.reportLinks();
     const routed = [...networks.values()].filter((network) => network.hasGateway);
     const byInterface = new Map(routed.map((network) => [network.interface, gatewayOn(network.segment)]));
     if (byInterface.size > 0) this.post({ type: "gateways", byInterface });
     this.#informers.input({ type: "start" });
     this.#sendAlive();
+  }
+
+  #setTimer(delayMs: number, run: () => void): () => void {
+    let isCancelled = false;
+    this.#time.after(delayMs, () => this.runOrDefer(() => isCancelled || run()));
+    return () => {
+      isCancelled = true;
+    };
   }
 
   /** Signals to the worker once a second that the main thread is alive, as the real frame port does. */
@@ -214,6 +233,7 @@ export class SimProcess {
     const mutated = mutate === undefined ? inputs : inputs.flatMap((input) => mutate(input, this.node));
     const { state, effects, wakeAt } = stepSpeaker(before, mutated, now);
     this.state = state;
+    this.#kubelets.update(state);
     for (const message of checkAnnounceStarts(before, state, effects, this.worker.received, now))
       this.#options.onViolation(message);
     for (const effect of mutation.effect === undefined ? effects : effects.flatMap(mutation.effect))
