@@ -8,7 +8,13 @@ import { runs } from "../../controller/ipam/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterRemedy } from "../../controller/ipam/rules/other-writers.ts";
 import { outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
-import { findDhcpCauses, findLeaseFault, findLeases, formatLeaseCount } from "../../controller/view/dhcp.ts";
+import {
+  findDhcpCauses,
+  findLeaseFault,
+  findLeases,
+  formatLeaseCount,
+  isLeaseGranted,
+} from "../../controller/view/dhcp.ts";
 import { findPrefixState, formatSuffixes } from "../../controller/view/ipv6-prefix.ts";
 import { mergeProblems } from "../../controller/view/problems.ts";
 import { type AddressRow, buildStatus } from "../../controller/view/status.ts";
@@ -241,6 +247,7 @@ function listRenewedLeases(snapshot: Snapshot): readonly Finding[] {
     if (leases === undefined || leases.vips.some(findLeaseFault)) return [];
     if (leases.vips.length === 0)
       return requested.has(name) ? [] : skipped(`The DHCP server was not checked: no Service uses IPPool ${name}`);
+    if (!leases.vips.some(isLeaseGranted)) return warning(`IPPool ${name}: no DHCP server has granted a lease yet`);
     const servers = formatList([...new Set(leases.vips.flatMap(({ dhcp }) => dhcp?.server ?? []))]);
     return { isGood: true, message: `IPPool ${name}: ${formatLeaseCount(leases)}${servers && `, from ${servers}`}` };
   });

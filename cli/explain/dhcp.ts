@@ -1,6 +1,6 @@
 /** Explains an address that is leased from a DHCP server. A pending Service's own condition names its MAC. */
 
-import { describePoolFault, findLeaseFault, leaseRow } from "../../controller/view/dhcp.ts";
+import { describePoolFault, findLeaseFault, isLeaseGranted, leaseRow } from "../../controller/view/dhcp.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { formatAge } from "../output/age.ts";
 import type { Link } from "./explanation.ts";
@@ -21,7 +21,12 @@ export function leaseLinks(vip: VirtualIP, wallMs: number): readonly Link[] {
     return [
       { what, state: "open", lines, wayOut: "No renewal of the DHCP lease is recorded. Check the controller logs" },
     ];
-  if (fault === undefined) return [{ what, state: "ok", lines }];
+  if (isLeaseGranted(vip)) return [{ what, state: "ok", lines }];
+  if (vip.services.length === 0) return [{ what, state: "open", lines }];
+  if (fault === undefined) {
+    const wayOut = `No DHCP server has granted ${vip.address} yet. If this persists, check that one is running`;
+    return [{ what, state: "open", lines: [...lines, "not granted yet"], wayOut }];
+  }
   const wayOut = describePoolFault(vip.pool, fault.reason) ?? fault.message;
   return [{ what, state: "open", lines: [...lines, fault.message], wayOut }];
 }

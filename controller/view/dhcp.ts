@@ -60,6 +60,11 @@ export function formatLeaseCount({ vips, maxLeases }: PoolLeases): string {
   return `${vips.length} of ${maxLeases} DHCP leases in use`;
 }
 
+/** An address that a Service had before its pool used DHCP has a MAC before any server has replied. */
+export function isLeaseGranted({ conditions }: VirtualIP): boolean {
+  return findCondition(conditions, LEASED_CONDITION)?.reason === "Bound";
+}
+
 /** The condition Leased, if the lease has ended or is not being renewed. */
 export function findLeaseFault({ dhcp, conditions, services }: VirtualIP): Condition | undefined {
   const leased = dhcp && services.length > 0 ? findCondition(conditions, LEASED_CONDITION) : undefined;

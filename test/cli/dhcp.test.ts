@@ -155,9 +155,16 @@ describe("explain", () => {
     expect(link?.lines[1]).toBe(`${text} (${LEASE_END})`);
   });
 
-  test("shows only the MAC of a lease on which no speaker has reported", () => {
-    const bare = must(parseVirtualIP(withSpec(vip("10.0.0.10", "web"), { dhcp: { mac: MAC } })));
-    expect(leaseLinks(bare, 0)).toMatchObject([{ lines: [`MAC ${MAC}`] }]);
+  test("ticks no lease that a server has yet to grant, and neither does doctor", async () => {
+    const virtualips = [withSpec(vip("10.0.0.10", "web", { holder: "n1" }), { dhcp: { mac: MAC } })];
+    const lists = { ...LEASED_CLUSTER, virtualips };
+    const { links, conclusion } = await explain(lists, "svc/web");
+    expect(links.find(({ what }) => what === "DHCP lease")).toMatchObject({
+      state: "open",
+      lines: [`MAC ${MAC}`, "not granted yet"],
+    });
+    expect(conclusion).toMatch(/^No DHCP server has granted 10.0.0.10 yet/);
+    expect(await doctor(lists)).toEqual(["IPPool lan: no DHCP server has granted a lease yet"]);
   });
 
   test.each(["NoReply", "Expired", "NoReport"])("warns once of %s, and breaks no link", async (reason) => {
