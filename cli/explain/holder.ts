@@ -12,6 +12,7 @@ import { isAgentNotReady, isDrained } from "../../lib/model/node.ts";
 import { readProxyState } from "../../lib/model/speaker-lease.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { sharingAdvice } from "../../speaker/eligibility/endpoints.ts";
+import { isInConnectedSubnet } from "../../speaker/layer2/candidates/interfaces.ts";
 import { isDrainedAndReplaceable, rankCandidates } from "../../speaker/layer2/candidates/order.ts";
 import { type ExclusionReason, exclusionText } from "../../speaker/layer2/reasons.ts";
 import { endpointsOf, listNodesWithSpeakers, type Snapshot } from "../cluster/snapshot.ts";
@@ -138,10 +139,15 @@ export function findEntryPoint(snapshot: Snapshot, vip: VirtualIP): EntryPoint {
   if (holder === undefined) return { address, mode };
   const { ordered } = rankNodes(snapshot, vip);
   const standby = ordered.find((other) => other.node !== holder.node && !isDrainedAndReplaceable(other, ordered));
+  const { node, ip } = locate(holder.node);
+  const { interfaces } = listNodesWithSpeakers(snapshot).find(({ name }) => name === node)?.speaker ?? {};
+  const announcing = interfaces?.find(({ name }) => name === holder.interface);
+  const nodeIp = parseIp(ip ?? "");
   return {
     address,
     mode,
-    holder: { ...locate(holder.node), mac: holder.mac },
+    holder: { node, ip, mac: holder.mac },
+    isNodeIpElsewhere: nodeIp.ok && announcing !== undefined && !isInConnectedSubnet(announcing, nodeIp.value),
     ...(standby === undefined ? {} : { standby: locate(standby.node) }),
   };
 }

@@ -12,6 +12,8 @@ export interface EntryPoint {
   readonly mode?: AnnouncementMode;
   /** The announcing node, or for a BGP-only address one of them. */
   readonly holder?: NodeAddress & { readonly mac?: string };
+  /** The holder's own IP is outside the subnets of its announcing interface, for example on a tunnel. */
+  readonly isNodeIpElsewhere?: boolean;
   /** The node that would take over, or for a BGP-only address another announcing node. */
   readonly standby?: NodeAddress;
 }
@@ -61,7 +63,8 @@ function describeOutcomes(entry: EntryPoint, service: ServiceDetails, port: Port
   const { node = isRoutedOnly(entry) ? "an announcing node" : "the announcing node", ip = "NODE_IP" } =
     entry.holder ?? {};
   const refused = `If the connection is refused, check that ${backendsOf(service)} listen on targetPort ${port.targetPort}`;
-  if (port.nodePort === undefined) {
+  // The node's IP on the client's network is no substitute: in nftables mode, kube-proxy opens no NodePort on it.
+  if (port.nodePort === undefined || entry.isNodeIpElsewhere) {
     return [
       refused,
       `If it times out, run ${captureInstruction(entry)}`,

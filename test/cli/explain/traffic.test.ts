@@ -123,6 +123,13 @@ test.each(["web", "10.0.0.10"])("without a finding for %s, lists the checks and 
   );
 });
 
+test("suggests a capture instead of the NodePort if the node's IP is on another network", async () => {
+  const n1 = { ...fields(node("n1")), status: { addresses: [{ type: "InternalIP", address: "100.64.0.1" }] } };
+  const text = await explain(apiFor({ ...target(80), nodes: [n1, node("n2")] }));
+  expect(text).toContain("If it times out, run on n1: tcpdump");
+  expect(text).not.toContain("100.64.0.1");
+});
+
 test("suggests a capture, and no curl, for a UDP Service without a NodePort", async () => {
   const text = await explain(apiFor(web({ ports: [{ port: 53, protocol: "UDP" }] })));
   expect(text).toMatch(/connect to 10.0.0.10 UDP port 53.*run on n1: tcpdump/s);
