@@ -5,6 +5,7 @@
 import type { AnnouncementMode } from "../../lib/model/bgp/rules.ts";
 import { formatSelector, type PortMapping, type ServiceDetails } from "../cluster/service-details.ts";
 import { buildExplanation, type Explanation, type Link, skippedLink } from "./explanation.ts";
+import { groupPortLinks } from "./traffic.ts";
 
 /** Where traffic for an address enters the cluster. The optional fields are missing if they are not known. */
 export interface EntryPoint {
@@ -32,9 +33,10 @@ export function buildExplanationWithTest(
   entry: EntryPoint | undefined,
 ): Explanation {
   const port = service?.ports.find(({ protocol }) => protocol === "TCP") ?? service?.ports[0];
+  const shown = groupPortLinks(links);
   // A label appears once for each Service and address.
-  const passed = new Set(links.map(({ what }) => what));
-  for (const { what, state } of links) if (state !== "ok") passed.delete(what);
+  const passed = new Set(shown.map(({ what }) => what));
+  for (const { what, state } of shown) if (state !== "ok") passed.delete(what);
   const summary = `No problems found in these checks: ${[...passed].join(", ")}`;
   if (
     service === undefined ||

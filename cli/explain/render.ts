@@ -3,6 +3,7 @@
 import type { Colourise } from "../output/status.ts";
 import { escapeControlCharacters } from "../output/text.ts";
 import type { Explanation, Link } from "./explanation.ts";
+import { groupPortLinks } from "./traffic.ts";
 
 /** The colour and symbol for each outcome of a check. */
 export const STATE_SYMBOLS = {
@@ -16,7 +17,8 @@ export function renderExplanation(
   { subject, links, conclusion, nextSteps = [] }: Explanation,
   colourise: Colourise,
 ): string {
-  const width = Math.max(...links.map((link) => link.what.length));
+  const shown = groupPortLinks(links);
+  const width = Math.max(...shown.map((link) => link.what.length));
   const renderLink = ({ what, state, lines, isSkipped }: Link): string => {
     const [colour, symbol] = STATE_SYMBOLS[isSkipped ? "skipped" : state];
     const indent = " ".repeat(width + 6);
@@ -24,7 +26,7 @@ export function renderExplanation(
   };
   return [
     colourise("bold", escapeControlCharacters(subject)),
-    ...links.map(renderLink),
+    ...shown.map(renderLink),
     "",
     `→ ${escapeControlCharacters(conclusion)}`,
     ...nextSteps.map((step) => `  - ${escapeControlCharacters(step)}`),

@@ -18,6 +18,8 @@ import { formatList } from "../output/text.ts";
 import { type Link, skippedLink } from "./explanation.ts";
 
 const SOURCE_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges";
+const PORT_LABEL = "Port ";
+const MAX_SIMILAR_PORTS = 8;
 const CILIUM_PROXY_LINK = skippedLink("Endpoints", "Cilium serves this Gateway or Ingress itself, on every node");
 
 /** @param deadEndpoints The result of `findDeadEndpoints` for this Service, which needs cluster-wide access. */
@@ -82,7 +84,7 @@ function portLink(
   slices: readonly SliceDetails[],
   declared: readonly ServicePort[] | undefined,
 ): Link {
-  const what = `Port ${port}/${protocol}`;
+  const what = `${PORT_LABEL}${port}/${protocol}`;
   const numbers = slices.map((slice) => slice.ports.find((slicePort) => slicePort.name === name)?.port);
   const found = [...new Set(numbers)].filter((number) => number !== undefined);
   const target = `targetPort ${JSON.stringify(targetPort)}`;
@@ -106,6 +108,32 @@ function portLink(
   if (declared.length === 0) return { what, state: "open", lines };
   const wayOut = `${target} may be wrong: the pods declare only ${formatPorts(declared)}. If connections to port ${port} are refused, change targetPort`;
   return { what, state: "open", lines, wayOut };
+}
+
+/** Merges the links of a Service's ports if many have the same outcome. `-o json` keeps one link for each port. */
+export function groupPortLinks(links: readonly Link[]): readonly Link[] {
+  const isPort = ({ what }: Link): boolean => what.startsWith(PORT_LABEL);
+  const runs: Link[][] = [];
+  for (const link of links) {
+    const run = runs.at(-1);
+    if (isPort(link) && run?.[0] !== undefined && isPort(run[0])) run.push(link);
+    else runs.push([link]);
+  }
+  return runs.flatMap((run) => {
+    if (run.length <= MAX_SIMILAR_PORTS) return run;
+    return [...Map.groupBy(run, ({ state, wayOut }) => `${state} ${wayOut === undefined}`).values()].flatMap(
+      mergePorts,
+    );
+  });
+}
+
+function mergePorts(links: readonly Link[]): readonly Link[] {
+  const [first] = links;
+  if (first === undefined || links.length <= MAX_SIMILAR_PORTS) return links;
+  const [port, ...others] = links.map(({ what }) => what.slice(PORT_LABEL.length));
+  const [mapping, ...details] = first.lines;
+  const lines = [`${port} ${mapping}`, ...details, `likewise ${formatList(others)}`];
+  return [{ ...first, what: `${links.length} ports`, lines }];
 }
 
 export function formatPorts(ports: readonly ServicePort[]): string {

@@ -136,6 +136,22 @@ test("suggests a capture, and no curl, for a UDP Service without a NodePort", as
   expect(text).not.toContain("curl");
 });
 
+describe("a Service with 501 ports", () => {
+  const ports = Array.from({ length: 501 }, (_, index) => ({ name: `p${index}`, port: 10_000 + index }));
+  const pods = [pod(...ports.map(({ port }) => ({ containerPort: port })))];
+  const serving = (served: Json) => apiFor({ ...web({ ports }), pods, endpointslices: [sliceWith({ ports: served })] });
+
+  test("fits on one screen", async () => {
+    const text = await explain(serving(ports));
+    expect(text).toMatch(/✓ 501 ports 10000\/TCP → .*\n likewise 10001\/TCP, .* and 492 more\n/);
+    expect(text.length).toBeLessThan(2_000);
+  });
+
+  test("still shows the one port that is broken", async () => {
+    expect(await explain(serving(ports.toSpliced(300, 1)))).toMatch(/✓ 500 ports .*✗ Port 10300\/TCP/s);
+  });
+});
+
 test("marks the pods' ports as skipped in the controller's pod", async () => {
   expect(await explain(apiFor({}, /pods$/))).toMatch(/✓ Controller.*\? Pod ports not checked/s);
 });
