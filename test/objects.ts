@@ -266,6 +266,16 @@ export const node = (name: string, labels: Strings = {}, annotations: Strings = 
   status: { conditions: [{ type: "Ready", status: "True" }], addresses: [] },
 });
 
+/** A Node that Kubernetes marked NotReady `agoMs` ago, because its kubelet stopped reporting. */
+export function unreachableNode(name: string, agoMs = 0): Json {
+  const lastTransitionTime = new Date(Date.now() - agoMs).toISOString();
+  return {
+    metadata: { name },
+    spec: { taints: [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }] },
+    status: { conditions: [{ type: "Ready", status: "Unknown", lastTransitionTime }] },
+  };
+}
+
 /** @param agoMs time since the speaker last renewed the Lease */
 export function speaker(name: string, agoMs = 0, annotations: Strings = {}): Json {
   const facts = [{ name: "eth0", mac: "02:00:00:00:00:01", subnets: ["10.0.0.0/24"], carrier: true }];

@@ -13,6 +13,7 @@ import { parseSliceDetails } from "./service-details.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const POLL_INTERVAL_MS = 500;
+const LONG_NOT_READY_MS = 60_000;
 /** The key of the controller's Lease among those of the speakers, which are keyed by node. */
 const CONTROLLER = "";
 
@@ -26,12 +27,15 @@ type Observer = Pick<Session, "api" | "sleep">;
  */
 export async function observeCluster(observer: Observer, allowNotInstalled = false): Promise<Snapshot> {
   const cluster = await readCluster(observer.api, allowNotInstalled);
-  const { expired, offsetsMs } = await withProgress("waiting for Lease renewals", awaitRenewals(observer, cluster));
+  const { expired, offsetsMs, hasTimedOut } = await withProgress(
+    "waiting for Lease renewals",
+    awaitRenewals(observer, cluster),
+  );
   const ageMs = (key: string): number => (expired.has(key) ? Number.POSITIVE_INFINITY : 0);
   const nodes = [...heldLeases(cluster).keys()].filter((key) => key !== CONTROLLER);
   return {
     // Addresses may have failed over during the wait.
-    ...(expired.size === 0 ? cluster : await readCluster(observer.api, allowNotInstalled)),
+    ...(hasTimedOut ? await readCluster(observer.api, allowNotInstalled) : cluster),
     leaseAges: { controller: ageMs(CONTROLLER), speakers: new Map(nodes.map((node) => [node, ageMs(node)])) },
     clockOffsetsMs: new Map(nodes.filter((node) => !expired.has(node)).map((node) => [node, offsetsMs.get(node) ?? 0])),
   };
@@ -40,7 +44,8 @@ export async function observeCluster(observer: Observer, allowNotInstalled = fal
 async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
   const offsetMs = ({ renewTime }: Renewal, { wallMs }: LeaseView): number => Date.parse(renewTime) - wallMs;
   const looksRecent = (lease: Renewal): boolean => Math.abs(offsetMs(lease, cluster)) <= missedRenewalMs(lease);
-  const awaited = new Map([...heldLeases(cluster)].filter(([, lease]) => !looksRecent(lease)));
+  const overdue = [...heldLeases(cluster)].filter(([, lease]) => !looksRecent(lease));
+  const awaited = new Map(overdue.filter(([key, lease]) => !isSwitchedOff(cluster, key, lease)));
   const offsetsMs = new Map<string, number>();
   // An awaited Lease has already missed a renewal, so it has expired if it stays unchanged for the rest of its duration.
   const mayRenew = (lease: Renewal, waitedMs: number) => missedRenewalMs(lease) + waitedMs < lease.leaseSeconds * 1_000;
@@ -58,7 +63,17 @@ async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
       offsetsMs.set(key, offsetMs(lease, view));
     }
   }
-  return { expired: new Set(awaited.keys()), offsetsMs };
+  const expired = new Set(overdue.map(([key]) => key).filter((key) => !offsetsMs.has(key)));
+  return { expired, offsetsMs, hasTimedOut: awaited.size > 0 };
+}
+
+/**
+ * Whether the Node has long been NotReady, with no renewal since. A speaker that outlives its kubelet is misjudged only
+ * if its clock is behind by more than that time.
+ */
+function isSwitchedOff({ nodes, wallMs }: Snapshot, node: string, { renewTime }: Renewal): boolean {
+  const notReadyMs = Date.parse(nodes.find(({ meta }) => meta.name === node)?.notReadySince ?? "");
+  return wallMs - notReadyMs > LONG_NOT_READY_MS && Date.parse(renewTime) < notReadyMs;
 }
 
 /** Leaves out released Leases, whose process is known to have stopped. */

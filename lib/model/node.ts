@@ -26,6 +26,8 @@ export interface Node {
   readonly taints: readonly { readonly key: string; readonly value: string; readonly effect: string }[];
   /** Condition Ready is True. */
   readonly ready: boolean;
+  /** As in NodeAddressList. */
+  readonly notReadySince?: string | undefined;
   /** Condition NetworkUnavailable is True; absent counts as False, since only some CNIs write it. */
   readonly networkUnavailable: boolean;
   /** status.addresses, unparsed: the type (InternalIP, Hostname, …) and the address. */
@@ -49,6 +51,7 @@ export function parseNode(raw: Json): Node | undefined {
       effect: asText(fields(item)["effect"]) ?? "",
     })),
     ready: isTrue("Ready"),
+    notReadySince: isTrue("Ready") ? undefined : findCondition(conditions, "Ready")?.lastTransitionTime,
     networkUnavailable: isTrue("NetworkUnavailable"),
     addresses: items(status["addresses"]).map((item) => ({
       type: asText(fields(item)["type"]) ?? "",

@@ -9,7 +9,7 @@ import { rebalance } from "../../../cli/write/rebalance.ts";
 import type { WriteSession } from "../../../cli/write/speaker-requests.ts";
 import { buildStatus } from "../../../controller/view/status.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import { controller, node, speaker, vip, withSpec } from "../../objects.ts";
+import { controller, node, speaker, unreachableNode, vip, withSpec } from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER } from "../fixtures.ts";
 
 const NODES = ["n1", "n2", "n3"];
@@ -111,3 +111,19 @@ test.each([
   expect(found).toEqual(problems.map((problem) => expect.stringContaining(problem)));
   expect(waited.ms).toBe(waitMs);
 });
+
+test.each([
+  [3_600, 3_650, 0],
+  [10, 60, 6_000],
+  [3_600, 300, 6_000],
+])(
+  "if a Node has been NotReady for %i s, a Lease that is %i s old is observed for %i ms",
+  async (nodeS, leaseS, waitMs) => {
+    const nodes = [node("n1"), unreachableNode("n2", nodeS * 1_000)];
+    const leases = [speaker("n1"), speaker("n2", leaseS * 1_000), controller()];
+    const { session, waited } = simulate({});
+    const cluster = await observeCluster({ ...session, api: fakeApiFor({ ...HEALTHY_CLUSTER, nodes, leases }) });
+    expect(buildStatus(cluster).nodes).toMatchObject([{ speaker: "runs" }, { speaker: "silent" }]);
+    expect(waited.ms).toBe(waitMs);
+  },
+);
