@@ -78,7 +78,6 @@ export function rebuildAllocator(allocations: Allocations, pools: Pools, source:
   allocations.poolsWithUnansweredProbe = source.poolsWithUnansweredProbe();
   const { reserved, unknownSubnets, ranges } = source.read((ip) => isProxyRuledOut(allocations, pools, ip));
   setPools(allocations, activePools(pools, reserved, unknownSubnets, ranges));
-  const usesDhcp = allocations.allocator.dhcpPools.length > 0;
-  allocations.dhcp.reserved = usesDhcp ? reserved : [];
+  allocations.reserved = reserved;
   allocations.dhcp.serviceCidrs = ranges.services;
 }

@@ -16,6 +16,7 @@ import { poolFamilyKey } from "../../../lib/model/speaker-lease.ts";
 import type { ExternalTrafficPolicy, VirtualIP, VirtualIPService } from "../../../lib/model/virtual-ip.ts";
 import { isInPrefix, suffixOf } from "../pools/dynamic-ipv6.ts";
 import { type ActivePool, hasVip } from "../pools/pools.ts";
+import type { ReservedAddress } from "../pools/reserved-addresses.ts";
 import {
   type Allocator,
   buildAllocator,
@@ -90,6 +91,8 @@ export interface Allocations {
   readonly poolUsage: Map<string, PoolUsage>;
   /** The autoAssign pools that each namespace may use. Cleared when the pools or the namespace's labels change. */
   readonly poolOrderCache: Map<string, PoolOrder>;
+  /** All reserved addresses, not only those in a pool's ranges. */
+  reserved: readonly ReservedAddress[];
   readonly dhcp: DhcpState;
 }
 
@@ -158,6 +161,7 @@ export function createAllocations(): Allocations {
     poolsWithUnansweredProbe: new Set(),
     quarantineCounts: new Map(),
     previousVips: new Map(),
+    reserved: [],
     dhcp: createDhcpState(),
   };
 }

@@ -4,7 +4,6 @@ import type { DhcpReport } from "../../../lib/model/dhcp.ts";
 import { serviceKey } from "../../../lib/model/service.ts";
 import type { VirtualIP } from "../../../lib/model/virtual-ip.ts";
 import type { ClusterRange } from "../pools/cluster-ranges.ts";
-import type { ReservedAddress } from "../pools/reserved-addresses.ts";
 
 /** A lease that a Service has or waits for. */
 export interface LeaseNeed {
@@ -25,8 +24,6 @@ export interface DhcpState {
   readonly vipsByMac: NameIndex;
   /** What the running speakers report, by MAC. */
   reports: ReadonlyMap<string, NodeDhcpReport>;
-  /** A server can offer any address, so these are all that are reserved, not only those in a pool's ranges. */
-  reserved: readonly ReservedAddress[];
   serviceCidrs: readonly ClusterRange[];
 }
 
@@ -43,7 +40,7 @@ interface LeaseSources {
 }
 
 export function createDhcpState(): DhcpState {
-  return { needs: new Map(), vipsByMac: new Map(), reports: new Map(), reserved: [], serviceCidrs: [] };
+  return { needs: new Map(), vipsByMac: new Map(), reports: new Map(), serviceCidrs: [] };
 }
 
 export function setLeaseNeeds({ needs }: DhcpState, key: string, list: readonly LeaseNeed[] | undefined): void {

@@ -107,7 +107,7 @@ export function declineReason(allocations: Allocations, { mac, pool }: LeaseNeed
 export function describeUnavailable(allocations: Allocations, poolName: string, ip: Ip): string | undefined {
   const { allocator, dhcp } = allocations;
   if (!checkUsable(ip).ok) return "not a usable unicast address";
-  const reserved = dhcp.reserved.find((address) => address.isGuess !== true && sameIp(address.ip, ip));
+  const reserved = allocations.reserved.find((address) => address.isGuess !== true && sameIp(address.ip, ip));
   if (reserved !== undefined) return reserved.description;
   const cidr = dhcp.serviceCidrs.find((range) => rangeContains(range, ip));
   if (cidr !== undefined) return `in ${cidr.description}`;
