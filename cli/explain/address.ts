@@ -2,6 +2,7 @@
 
 import { type Owner, ownerOf } from "../../controller/ipam/allocation/allocations.ts";
 import { poolOf } from "../../controller/ipam/allocation/allocator.ts";
+import { describeNodeAddress } from "../../controller/ipam/assignment/problems.ts";
 import { findReservedAddress } from "../../controller/ipam/pools/pools.ts";
 import { IPS_ANNOTATION } from "../../controller/ipam/rules/requests.ts";
 import { formatIp, type Ip, parseIp, sameIp } from "../../lib/address/ip.ts";
@@ -89,7 +90,9 @@ function poolLink({ context }: Snapshot, ip: Ip, vip: VirtualIP | undefined): Li
   if (vip?.dhcp !== undefined) return { what: label, state: "ok", lines: [vip.pool] };
   const pool = poolOf(context.allocations.allocator, ip);
   if (pool === undefined) {
-    const remedy = `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
+    const remedy =
+      describeNodeAddress(context, ip) ??
+      `${formatIp(ip)} is not in any IPPool. Add it to one if it is unused on your network`;
     return (
       outsidePrefixLink(context, ip) ?? { what: label, state: "broken", lines: ["not in any IPPool"], wayOut: remedy }
     );

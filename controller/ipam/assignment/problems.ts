@@ -1,6 +1,6 @@
 /** Explains why a Service has no address, in messages that the user can act on. */
 
-import { type Family, formatIp, type Ip, virtualIpName } from "../../../lib/address/ip.ts";
+import { type Family, formatIp, type Ip, sameIp, virtualIpName } from "../../../lib/address/ip.ts";
 import { formatPoolNotReady, formatPrefixWait } from "../../../lib/model/messages.ts";
 import { type Service, serviceKey } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
@@ -99,7 +99,8 @@ export function explainRequestedIp(
   if (pool === undefined) {
     const suffixPool = isSuffix(ip) ? poolForSuffix(context, service, ip, requestedPools) : undefined;
     if (suffixPool !== undefined) return noPrefixProblem(suffixPool);
-    return { reason: "AddressNotInPool", message: explainNotInAnyPool(context, service, ip, requestedPools) };
+    const message = describeNodeAddress(context, ip) ?? explainNotInAnyPool(context, service, ip, requestedPools);
+    return { reason: "AddressNotInPool", message };
   }
   if (requestedPools !== undefined && !requestedPools.includes(pool.name)) {
     const message = `${formatIp(ip)} belongs to IPPool "${pool.name}", not to the requested ${requestedPools.join(" or ")}. Request either the address or the pool`;
@@ -303,6 +304,12 @@ function explainEmptyAutoAssignPool(context: PlanContext, service: Service, fami
     if (isUsable) return explainNoAllocatable(context, config, pool, family);
   }
   return undefined;
+}
+
+/** For an address outside all pools. Adding a node's own address to one would not help. */
+export function describeNodeAddress({ allocations }: PlanContext, ip: Ip): string | undefined {
+  const own = allocations.reserved.find((reserved) => reserved.isNodeAddress && sameIp(reserved.ip, ip));
+  return own && reservedProblem(ip, own.description, true).message;
 }
 
 function explainNotInAnyPool(

@@ -123,6 +123,11 @@ test.each(["web", "10.0.0.10"])("without a finding for %s, lists the checks and 
   );
 });
 
+test("does not advise adding a node's own address to a pool", async () => {
+  const n1 = { ...fields(node("n1")), status: { addresses: [{ type: "InternalIP", address: "10.0.0.1" }] } };
+  expect(await explain(apiFor({ nodes: [n1] }), "10.0.0.1")).toContain("→ 10.0.0.1 is an address of node n1");
+});
+
 test("suggests a capture instead of the NodePort if the node's IP is on another network", async () => {
   const n1 = { ...fields(node("n1")), status: { addresses: [{ type: "InternalIP", address: "100.64.0.1" }] } };
   const text = await explain(apiFor({ ...target(80), nodes: [n1, node("n2")] }));

@@ -68,6 +68,15 @@ describe("reserved addresses", () => {
     );
   });
 
+  test("names the node if its address is requested and in no pool", async () => {
+    const cluster = new TestCluster();
+    cluster.node("n1", "10.0.0.1");
+    cluster.pool("first", ["10.0.0.64/29"]);
+    cluster.service("web", { loadBalancerIP: "10.0.0.1" });
+    await cluster.settle();
+    expect(cluster.serviceCondition("web")).toMatch(/^AddressNotInPool: 10.0.0.1 is an address of node n1 .*NodePort$/);
+  });
+
   test("keeps an assigned address that a new Node also has, and reports it on the pool", async () => {
     const cluster = new TestCluster();
     cluster.pool("first", ["10.0.0.0/29"]);
