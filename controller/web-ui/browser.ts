@@ -65,9 +65,11 @@ export class Browser {
     try {
       const response = await fetch("state", { signal: AbortSignal.timeout(5_000) });
       if (response.ok) this.#render((await response.json()) as PageState);
+      else this.#renderSummary("Loading…", "quiet");
       banner.textContent = response.ok ? "" : await response.text();
       this.#consecutiveFailures = 0;
     } catch {
+      this.#renderSummary("Reconnecting…", "quiet");
       this.#consecutiveFailures += 1;
       if (this.#consecutiveFailures > 2)
         banner.textContent =
@@ -80,12 +82,8 @@ export class Browser {
     // The controller was rolled back to a version without this field, so its own script is needed.
     if (problemDetails === undefined) return void location.reload();
     const count = problemDetails.length;
-    // The element "verdict" is the headline with the number of problems.
-    const summary = document.getElementById("verdict");
     const text = count === 0 ? "No problems" : count === 1 ? "1 problem" : `${count} problems`;
-    // Screen readers read this element aloud whenever it is written, so write it only if the text differs.
-    if (summary.textContent !== text) summary.textContent = text;
-    summary.className = count === 0 ? "good" : "bad";
+    this.#renderSummary(text, count === 0 ? "good" : "bad");
     document.title = count === 0 ? "Berth" : `(${count}) Berth`;
     this.#renderList("problems", problemDetails, (problem) => this.#renderProblem(problem));
     this.#renderList("pools", pools, (pool) => this.#renderPool(pool));
@@ -95,6 +93,13 @@ export class Browser {
     this.#renderList("pending", pendingServices, (service) => this.#renderPending(service));
     this.#renderList("addresses", addresses, (address) => this.#renderAddress(address));
     document.getElementById("main").hidden = false;
+  }
+
+  #renderSummary(text: string, tone: "good" | "bad" | "quiet"): void {
+    const summary = document.getElementById("verdict");
+    // Screen readers read this element aloud whenever it is written, so write it only if the text differs.
+    if (summary.textContent !== text) summary.textContent = text;
+    summary.className = tone;
   }
 
   #renderList<T>(id: string, items: readonly T[], renderItem: (item: T) => DomElement): void {

@@ -40,6 +40,15 @@ test("shows and highlights a move without a reload", async () => {
   );
 });
 
+test("does not claim that there are no problems while it is disconnected", async () => {
+  shown = await servePage(HEALTHY_CLUSTER);
+  await browser.open(shown.url, { width: 1440 });
+  await browser.until("document.querySelector('#verdict.good')");
+  shown.close();
+  await browser.until("!document.querySelector('#verdict.good')");
+  expect(await browser.evaluate(text("#verdict"))).toBe("Reconnecting…");
+});
+
 test.each([360, 1440])("lists the BGP sessions, and says why one is down, in %i px", async (width) => {
   const address = "2001:db8:1111:2222:3333:4444:5555:6666";
   const reporting = (name: string, state: object) => {
