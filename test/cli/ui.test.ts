@@ -30,8 +30,11 @@ const { WebSocketServer } = createRequire(import.meta.url)("ws") as {
   readonly WebSocketServer: new (options: { readonly noServer: true }) => Sockets;
 };
 
-/** What a port-forward to a pod reaches: a local port, no listener, or an API server that forbids it. */
-type Backend = number | "no-listener" | "forbidden";
+/**
+ * What a port-forward to a pod reaches: a local port, no listener, or an API server that forbids it. A "starting"
+ * pod has the page enabled but is not ready. A "dead" one is ready, but never responds.
+ */
+type Backend = number | "no-listener" | "forbidden" | "starting" | "dead";
 
 /** Pods by name, newest last. */
 let pods: Readonly<Record<string, Backend>> = {};
@@ -55,7 +58,8 @@ describe("kubectl berth ui", () => {
       if (!url.includes("/namespaces/network/")) return json(response, 403, { message: "forbidden" });
       const items = Object.keys(pods).map((name, at) => ({
         metadata: { name, creationTimestamp: `2026-01-01T00:00:0${at}Z` },
-        status: { conditions: [{ type: "Ready", status: "True" }] },
+        spec: { containers: [{ env: [{ name: "BERTH_UI", value: String(pods[name] !== "no-listener") }] }] },
+        status: { conditions: [{ type: "Ready", status: pods[name] === "starting" ? "False" : "True" }] },
       }));
       return json(response, 200, { items });
     });
@@ -84,10 +88,11 @@ describe("kubectl berth ui", () => {
    * Channel 0 carries data and channel 1 errors. The first message on each names the port (k8s.io/kubelet,
    * cri/streaming/portforward).
    */
-  function forward(pod: string, backend: number | "no-listener", socket: Socket): void {
+  function forward(pod: string, backend: Backend, socket: Socket): void {
     opened.push({ pod, socket });
+    if (backend === "dead") return;
     for (const channel of [0, 1]) socket.send(Buffer.from([channel, 7474 & 255, 7474 >> 8]));
-    if (backend === "no-listener") {
+    if (typeof backend !== "number") {
       socket.send(
         Buffer.concat([Buffer.from([1]), Buffer.from("dial tcp4 127.0.0.1:7474: connect: connection refused")]),
       );
@@ -97,7 +102,7 @@ describe("kubectl berth ui", () => {
     const stream = connect(backend, "127.0.0.1");
     stream.on("data", (data: Buffer) => socket.send(Buffer.concat([Buffer.from([0]), data])));
     stream.on("close", () => socket.close());
-    socket.on("message", (data) => void stream.write(data.subarray(1)));
+    socket.on("message", (data) => pods[pod] !== "dead" && stream.write(data.subarray(1)));
     socket.on("close", () => stream.destroy());
   }
 
@@ -133,6 +138,36 @@ describe("kubectl berth ui", () => {
     child.kill("SIGINT");
     expect(await ended).toBe("SIGINT");
   });
+
+  async function readUrl({ stdout }: ChildProcess): Promise<string> {
+    const line = await new Promise((resolve) => stdout?.once("data", resolve).once("end", resolve));
+    return String(line).split(" ")[0] ?? "";
+  }
+
+  longTest(
+    "changes to the other controller if a ready one stops responding",
+    async () => {
+      const page = Number(new URL(shown.url).port);
+      pods = { other: page, newest: page };
+      const url = await readUrl(run("0"));
+      pods = { other: page, newest: "dead" };
+      await expect(fetch(url)).rejects.toThrow();
+      expect((await fetch(url)).ok).toBe(true);
+    },
+    20_000,
+  );
+
+  longTest(
+    "waits for the rollout that enables the page",
+    async () => {
+      pods = { outdated: "no-listener", updated: "starting" };
+      server.once("upgrade", () => {
+        pods = { ...pods, updated: Number(new URL(shown.url).port) };
+      });
+      expect((await fetch(await readUrl(run("0")))).ok).toBe(true);
+    },
+    20_000,
+  );
 
   longTest.each([
     [
