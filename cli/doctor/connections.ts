@@ -9,6 +9,7 @@
 
 import { ASSIGNED_CONDITION } from "../../controller/ipam/allocation/published.ts";
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
+import { listRunningSpeakers } from "../../controller/view/view.ts";
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import type { ServiceDetails } from "../cluster/service-details.ts";
@@ -27,7 +28,6 @@ import {
   type TestedTarget,
 } from "./causes.ts";
 import { type AffectedAddress, type Finding, failure, skipped, warning } from "./finding.ts";
-import { listRunningSpeakers } from "./speakers.ts";
 
 /** A small sample is enough, because a network fault that blocks one address usually blocks the others too. */
 export const MAX_SERVICES_TESTED = 5;

@@ -1,6 +1,6 @@
 /** The checks of `kubectl berth doctor` for the speakers, based on their Leases. */
 
-import { hasSpeakerLeaseExpired } from "../../controller/view/view.ts";
+import { listRunningSpeakers } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isInLayer2, LAYER2_NODES_MAX } from "../../lib/model/layer2-group.ts";
 import { readNftablesReport } from "../../lib/model/nftables-report.ts";
@@ -47,10 +47,6 @@ export function checkLayer2GroupSize(snapshot: Snapshot): readonly Finding[] {
       : `Select a few dozen nodes with spec.l2.nodeSelector in each layer 2 IPPool (${formatList(pools)}), or use BGP`;
   const problem = `${size} speakers take part in layer 2, but Berth is tested with at most ${LAYER2_NODES_MAX}. Their API traffic grows with the square of their number`;
   return [warning(`${problem}. ${remedy}`)];
-}
-
-export function listRunningSpeakers(snapshot: Snapshot): readonly SpeakerLease[] {
-  return snapshot.speakers.filter(({ instance, node }) => instance !== "" && !hasSpeakerLeaseExpired(snapshot, node));
 }
 
 /** @param bgpOnly The addresses that are not announced in layer 2. */

@@ -1,12 +1,12 @@
 /** What `kubectl berth doctor` says about avoidDeadNodes. `checkSpeakers` reports why it does not work on a node. */
 
+import { listRunningSpeakers } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProxyUnseen } from "../../lib/model/speaker-lease.ts";
 import { readSteeringReport } from "../../lib/model/steering.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { type Finding, skipped } from "./finding.ts";
-import { listRunningSpeakers } from "./speakers.ts";
 
 const RECOMMENDATION =
   "To keep new connections away from a dead node's pods, turn on avoidDeadNodes with the Helm value speaker.avoidDeadNodes=true or the manifest deploy/recommended/berth.yaml";

@@ -68,6 +68,10 @@ export function hasSpeakerLeaseExpired(view: LeaseView, node: string): boolean {
   return ageMs >= (view.speakers.find((lease) => lease.node === node)?.leaseSeconds ?? 0) * 1_000;
 }
 
+export function listRunningSpeakers(view: LeaseView): readonly SpeakerLease[] {
+  return view.speakers.filter(({ instance, node }) => instance !== "" && !hasSpeakerLeaseExpired(view, node));
+}
+
 /** Whether a controller is the leader. Without one, no Service gets an address. */
 export function hasActiveController({ controller, leaseAges }: LeaseView): boolean {
   return controller !== undefined && controller.holder !== "" && leaseAges.controller < controller.leaseSeconds * 1_000;
