@@ -1,5 +1,6 @@
 /** Finds out which speakers, controllers and nodes are dead. In a healthy cluster this takes no extra request. */
 import { findDeadNodes } from "../../controller/view/dead-nodes.ts";
+import { listSilentOnReadyNodes } from "../../controller/view/status.ts";
 import type { LeaseView } from "../../controller/view/view.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath, kubeletLeasePath } from "../../lib/kube/path.ts";
@@ -33,12 +34,12 @@ export async function observeCluster(observer: Observer, allowNotInstalled = fal
   );
   const ageMs = (key: string): number => (expired.has(key) ? Number.POSITIVE_INFINITY : 0);
   const nodes = [...heldLeases(cluster).keys()].filter((key) => key !== CONTROLLER);
-  return {
+  return withKubeletLeases(observer.api, {
     // Addresses may have failed over during the wait.
     ...(hasTimedOut ? await readCluster(observer.api, allowNotInstalled) : cluster),
     leaseAges: { controller: ageMs(CONTROLLER), speakers: new Map(nodes.map((node) => [node, ageMs(node)])) },
     clockOffsetsMs: new Map(nodes.filter((node) => !expired.has(node)).map((node) => [node, offsetsMs.get(node) ?? 0])),
-  };
+  });
 }
 
 async function awaitRenewals({ api, sleep }: Observer, cluster: Snapshot) {
@@ -88,7 +89,7 @@ function heldLeases({ speakers, controller }: LeaseView): ReadonlyMap<string, Re
  * dead speaker.
  */
 async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
-  if (![...findDeadNodes(snapshot).values()].includes("speaker-lease")) return snapshot;
+  if (listSilentOnReadyNodes(snapshot).length === 0) return snapshot;
   const leases = (await unlessForbidden(listItems(api, kubeletLeasePath()))) ?? [];
   const renewTimes = leases.flatMap((raw) => {
     const [node, renewTime] = [parseMeta(raw)?.name, parseRenewal(raw).renewTime];
@@ -97,9 +98,8 @@ async function withKubeletLeases(api: KubeApi, snapshot: Snapshot): Promise<Snap
   return { ...snapshot, kubeletRenewTimes: new Map(renewTimes) };
 }
 
-/** Like `withKubeletLeases`, and also adds all EndpointSlices if a node seems dead and the user may list them. */
-export async function withEndpointsOnDeadNodes(api: KubeApi, cluster: Snapshot): Promise<Snapshot> {
-  const snapshot = await withKubeletLeases(api, cluster);
+/** Adds all EndpointSlices if a node seems dead and the user may list them. */
+export async function withEndpointsOnDeadNodes(api: KubeApi, snapshot: Snapshot): Promise<Snapshot> {
   if (findDeadNodes(snapshot).size === 0) return snapshot;
   const slices = await unlessForbidden(listItems(api, apiPath("discovery.k8s.io/v1", "endpointslices")));
   if (slices === undefined) return snapshot;

@@ -13,7 +13,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { relatedServices } from "../cluster/subject.ts";
 import { formatAge } from "../output/age.ts";
 import { formatList } from "../output/text.ts";
-import { clusterTrafficLinks, otherServicesLinks } from "./dead-nodes.ts";
+import { clusterTrafficLinks, otherServicesLinks, outageLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link } from "./explanation.ts";
 import { findEntryPoint } from "./holder.ts";
@@ -63,6 +63,7 @@ export function explainAddress(snapshot: Snapshot, ip: Ip): Explanation {
     ...serviceLinks,
     ...announcementLinks(snapshot, owner.vip),
     ...otherServicesLinks(snapshot),
+    ...outageLinks(snapshot, [owner.vip]),
   ];
   return buildExplanationWithTest(subject, allLinks, services[0], findEntryPoint(snapshot, owner.vip));
 }

@@ -7,9 +7,11 @@ import {
   markPodsForbiddenMessage,
 } from "../../controller/view/dead-nodes.ts";
 import { findSteeredAddresses, withoutSteered } from "../../controller/view/steering.ts";
+import { findOutages } from "../../controller/view/unreachable-nodes.ts";
 import { parseMarkScope } from "../../lib/model/dead-nodes.ts";
 import { serviceKey } from "../../lib/model/service.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { formatSelector, type ServiceDetails } from "../cluster/service-details.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
@@ -26,6 +28,16 @@ export function clusterTrafficLinks(snapshot: Snapshot, service: ServiceDetails)
     ...steeringLinks(snapshot, service),
     ...(deadEndpoints.length === 0 ? singleNodeLinks(snapshot, service) : []),
   ];
+}
+
+/** A node may be switched off for weeks, so it is a warning only for the addresses that it has affected. */
+export function outageLinks(snapshot: Snapshot, vips: readonly VirtualIP[]): readonly Link[] {
+  return findOutages(snapshot).map(({ addresses, findings, message }) => ({
+    what: "Nodes",
+    state: "open",
+    lines: findings,
+    ...(vips.some(({ address }) => addresses.includes(address)) && { wayOut: message }),
+  }));
 }
 
 function steeringLinks(snapshot: Snapshot, service: ServiceDetails): readonly Link[] {

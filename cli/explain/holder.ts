@@ -5,6 +5,7 @@
 
 import { bgpNodesOf, listBgpReports } from "../../controller/view/bgp.ts";
 import { agentNotReadyMessage, listSilentOnReadyNodes, silentSpeakerMessage } from "../../controller/view/status.ts";
+import { findOutages } from "../../controller/view/unreachable-nodes.ts";
 import { parseIp } from "../../lib/address/ip.ts";
 import { announcementMode, usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { isProblemCondition } from "../../lib/model/conditions.ts";
@@ -100,8 +101,10 @@ function describeStaleRules({ nodes, speakers }: Snapshot, name: string): string
   return isProxyDown ? `Node ${name}: ${KUBE_PROXY_NOT_READY}` : undefined;
 }
 
-/** The likely cause, if the node is Ready but its speaker has stopped renewing its Lease. */
+/** The likely cause, if the node is unreachable, or is Ready but its speaker has stopped renewing its Lease. */
 export function describeSilentSpeaker(snapshot: Snapshot, node: string): string | undefined {
+  const outage = findOutages(snapshot).find(({ nodes }) => nodes.includes(node));
+  if (outage !== undefined) return outage.message;
   return listSilentOnReadyNodes(snapshot).includes(node) ? silentSpeakerMessage(snapshot, [node]) : undefined;
 }
 

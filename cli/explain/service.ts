@@ -10,7 +10,8 @@ import { planService } from "../../controller/ipam/assignment/plan.ts";
 import { findSplitKeys } from "../../controller/ipam/assignment/split-keys.ts";
 import { otherWriterMessage } from "../../controller/ipam/rules/other-writers.ts";
 import { describeUnknownAnnotations } from "../../controller/ipam/rules/unknown-annotations.ts";
-import { hasActiveController, noControllerMessage } from "../../controller/view/view.ts";
+import { noControllerMessage } from "../../controller/view/unreachable-nodes.ts";
+import { hasActiveController } from "../../controller/view/view.ts";
 import { usesLayer2 } from "../../lib/model/bgp/rules.ts";
 import { findCondition, isProblemCondition } from "../../lib/model/conditions.ts";
 import { LB_CLASS } from "../../lib/model/meta.ts";
@@ -20,7 +21,7 @@ import type { ServiceDetails } from "../cluster/service-details.ts";
 import { isStatusOverwritten, type Snapshot } from "../cluster/snapshot.ts";
 import { formatList } from "../output/text.ts";
 import { bgpLinks } from "./bgp.ts";
-import { clusterTrafficLinks, otherServicesLinks } from "./dead-nodes.ts";
+import { clusterTrafficLinks, otherServicesLinks, outageLinks } from "./dead-nodes.ts";
 import { leaseLinks } from "./dhcp.ts";
 import { buildExplanation, type Explanation, type Link, warningLink } from "./explanation.ts";
 import { checkHolder, findEntryPoint } from "./holder.ts";
@@ -45,7 +46,7 @@ export function explainService(snapshot: Snapshot, service: ServiceDetails): Exp
     ...serviceWarningLinks(snapshot, service),
     ...clusterTrafficLinks(snapshot, service),
     ...vips.flatMap((vip) => announcementLinks(snapshot, vip)),
-    ...(vips.length > 0 ? otherServicesLinks(snapshot) : []),
+    ...(vips.length > 0 ? [...otherServicesLinks(snapshot), ...outageLinks(snapshot, vips)] : []),
   ];
   const vip = vips.find(({ address }) => address === service.ingress[0]?.ip) ?? vips[0];
   return buildExplanationWithTest(subject, links, service, vip && findEntryPoint(snapshot, vip));

@@ -1,30 +1,41 @@
 /**
- * Finds ready endpoints on nodes that seem dead, for `status`, `explain`, `doctor` and the web UI. Until Kubernetes marks
- * such a Node NotReady, kube-proxy keeps sending connections to its pods.
+ * Finds the nodes that seem dead and their ready endpoints, for `status`, `explain`, `doctor` and the web UI. Until
+ * Kubernetes marks such a Node NotReady, kube-proxy keeps sending connections to its pods.
  *
  * This judges one snapshot and only warns. The controller, which sees Leases change over time, has its own rules for
  * marking pods. It can take 15 s to notice a node that held no address or whose clock is off, and a node whose speaker
- * had stopped before is missed.
+ * had stopped before is missed until it is steered around or NotReady.
  */
 import { announcementMode } from "../../lib/model/bgp/rules.ts";
+import { findCondition } from "../../lib/model/conditions.ts";
 import { hasOptedOutOfMarking, MARK_PODS_ANNOTATION, readGonePeers } from "../../lib/model/dead-nodes.ts";
 import { isInLayer2 } from "../../lib/model/layer2-group.ts";
 import { missedRenewalMs } from "../../lib/model/lease-seconds.ts";
+import { hasUnreachableTaint, type Node } from "../../lib/model/node.ts";
 import { type Service, serviceKey } from "../../lib/model/service.ts";
 import { isProxyUnseen, type SpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { isSteerable, readSteeringReport } from "../../lib/model/steering.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
+import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { vipsOfService } from "../ipam/allocation/allocations.ts";
 import { type Problem, serviceProblem } from "./problems.ts";
-import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, speakerLeaseAgeMs } from "./view.ts";
+import {
+  type ClusterView,
+  hasActiveController,
+  hasSpeakerLeaseExpired,
+  listRunningSpeakers,
+  speakerLeaseAgeMs,
+} from "./view.ts";
 
 /**
  * What shows that a node is dead:
  * - "probes": other nodes found it gone, and its speaker has not renewed its Lease since.
+ * - "not-ready": Kubernetes has marked the Node unreachable, and no speaker runs there.
+ * - "steering": a holder steers around it, and its speaker has stopped. This includes a node that is rebooting.
  * - "leases": the Leases of its speaker and its kubelet have both expired.
- * - "speaker-lease": its speaker's Lease has expired, and its kubelet's was not read.
+ * - "speaker-lease": its speaker's Lease has expired, and its kubelet's was not read or is not due yet.
  */
-type DeathEvidence = "probes" | "leases" | "speaker-lease";
+export type DeathEvidence = "probes" | "not-ready" | "steering" | "leases" | "speaker-lease";
 
 export interface DeadEndpointsRow {
   /** `namespace/name`. */
@@ -45,9 +56,11 @@ const NOT_READY_AFTER_MS = 120_000;
 const SINCE_PRECISION_MS = 1_000;
 const MAX_NAMES_PER_MESSAGE = 8;
 
-const EVIDENCE_WEAKEST_FIRST: readonly DeathEvidence[] = ["speaker-lease", "leases", "probes"];
-const EVIDENCE_TEXTS: Readonly<Record<DeathEvidence, string>> = {
+const EVIDENCE_WEAKEST_FIRST: readonly DeathEvidence[] = ["speaker-lease", "leases", "steering", "not-ready", "probes"];
+export const EVIDENCE_TEXTS: Readonly<Record<DeathEvidence, string>> = {
   probes: "no reply to probes",
+  "not-ready": "neither the kubelet nor the speaker reports",
+  steering: "other nodes found it down or shutting down",
   leases: "the speaker's and the kubelet's Lease have expired, though losing the API server also causes that",
   "speaker-lease": "the speaker's Lease has expired, though perhaps only the speaker has stopped",
 };
@@ -59,66 +72,93 @@ export function markPodsForbiddenMessage({ namespace }: ClusterView): string {
   return `markPodsNotReady is on, but the controller lacks its permissions. Run: ${APPLY_MANIFEST}${adaptation}. With Helm, upgrade with --set controller.markPodsNotReady=true`;
 }
 
-/**
- * Returns the Ready nodes that seem dead. Kubernetes itself removes the endpoints of a NotReady node. If no Lease at all
- * is renewed, the fault is more likely the API server's.
- */
+/** The Ready nodes that seem dead. Kubernetes itself removes the endpoints of a NotReady node. */
 export function findDeadNodes(view: ClusterView): ReadonlyMap<string, DeathEvidence> {
-  const speakers = view.speakers.filter(({ instance }) => instance !== "");
-  const running = speakers.filter(({ node }) => !hasSpeakerLeaseExpired(view, node));
+  return findUnreachableNodes({ ...view, nodes: view.nodes.filter(({ ready }) => ready) });
+}
+
+/** All nodes that seem dead. If no Lease at all is renewed, the fault is more likely the API server's. */
+export function findUnreachableNodes(view: ClusterView): ReadonlyMap<string, DeathEvidence> {
+  const running = listRunningSpeakers(view);
   if (running.length === 0 && !hasActiveController(view)) return new Map();
+  const leases = new Map(view.speakers.map((lease) => [lease.node, lease]));
   const reported = new Set(running.flatMap(({ meta, instance }) => readGonePeers(meta.annotations, instance)));
-  const readyNodes = new Set(view.nodes.filter(({ ready }) => ready).map(({ meta }) => meta.name));
-  const evidenceFor = (lease: SpeakerLease): DeathEvidence | undefined => {
-    if (reported.has(lease.node) || precedesFailover(view, lease)) return "probes";
-    if (!hasSpeakerLeaseExpired(view, lease.node) || isProbedHolder(view, lease, running)) return undefined;
-    const kubeletRenewTime = view.kubeletRenewTimes?.get(lease.node);
-    if (kubeletRenewTime !== undefined) return hasKubeletStopped(view, lease, kubeletRenewTime) ? "leases" : undefined;
-    // A wrong clock can only suppress this warning.
-    return view.wallMs - Date.parse(lease.renewTime) < NOT_READY_AFTER_MS ? "speaker-lease" : undefined;
-  };
-  const overdue = speakers.filter(
-    (lease) => readyNodes.has(lease.node) && speakerLeaseAgeMs(view, lease.node) > missedRenewalMs(lease),
+  const steered = Map.groupBy(
+    running.flatMap((lease) => readSteeringReport(lease)?.deadNodes ?? []),
+    ({ node }) => node,
   );
+  const evidenceFor = (node: Node): DeathEvidence | undefined => {
+    const { name } = node.meta;
+    const lease = leases.get(name);
+    if (lease === undefined || lease.instance === "")
+      return hasUnreachableTaint(node) ? "not-ready" : steered.get(name) && "steering";
+    // Steering outlasts a reboot, so the report counts only until the next renewal.
+    if (speakerLeaseAgeMs(view, name) <= missedRenewalMs(lease))
+      return steered.get(name)?.some(({ renewTime }) => renewTime === lease.renewTime) ? "steering" : undefined;
+    if (reported.has(name) || wasFoundGone(view, lease)) return "probes";
+    return steered.has(name) ? "steering" : findLeaseEvidence(view, node, lease, running);
+  };
   return new Map(
-    overdue.flatMap((lease) => {
-      const evidence = evidenceFor(lease);
-      return evidence === undefined ? [] : [[lease.node, evidence] as const];
+    view.nodes.flatMap((node) => {
+      const evidence = evidenceFor(node);
+      return evidence === undefined ? [] : [[node.meta.name, evidence] as const];
     }),
   );
 }
 
-/**
- * Whether the kubelet stopped together with the speaker whose Lease has expired. Both renewal times come from the same
- * node's clock. One that looks recent here only delays the warning, since the kubelet's next renewal may not be due yet.
- */
-function hasKubeletStopped({ wallMs }: ClusterView, lease: SpeakerLease, kubeletRenewTime: string): boolean {
-  const kubeletMs = Date.parse(kubeletRenewTime);
-  return (
-    kubeletMs - Date.parse(lease.renewTime) <= missedRenewalMs(lease) &&
-    Math.abs(wallMs - kubeletMs) > KUBELET_OVERDUE_MS
+function findLeaseEvidence(
+  view: ClusterView,
+  node: Node,
+  lease: SpeakerLease,
+  running: readonly SpeakerLease[],
+): DeathEvidence | undefined {
+  if (!hasSpeakerLeaseExpired(view, lease.node) || isProbedHolder(view, lease, running)) return undefined;
+  if (!node.ready) return hasUnreachableTaint(node) ? "not-ready" : undefined;
+  // NaN if it was not read. Both renewal times come from the same node's clock.
+  const kubeletMs = Date.parse(view.kubeletRenewTimes?.get(lease.node) ?? "");
+  if (kubeletMs - Date.parse(lease.renewTime) > missedRenewalMs(lease)) return undefined;
+  if (Math.abs(view.wallMs - kubeletMs) > KUBELET_OVERDUE_MS) return "leases";
+  // If all speakers have stopped, they more likely share a cause, such as their credentials.
+  return running.length > 0 && hasStoppedRecently(view, lease) ? "speaker-lease" : undefined;
+}
+
+/** Later, the Node's own state shows whether it is still down. A wrong clock can only suppress a warning. */
+function hasStoppedRecently({ wallMs }: ClusterView, { renewTime }: SpeakerLease): boolean {
+  return wallMs - Date.parse(renewTime) < NOT_READY_AFTER_MS;
+}
+
+/** The speakers' reports end soon after the node's addresses have moved, but the VirtualIPs' status stays. */
+function wasFoundGone(view: ClusterView, lease: SpeakerLease): boolean {
+  return view.vips.some((vip) =>
+    vip.holder?.node === lease.node
+      ? findCondition(vip.conditions, "Announced")?.reason === "HolderUnreachable"
+      : vip.holder?.reason === "holder-unreachable" && hasMovedFrom(vip, lease) && hasStoppedRecently(view, lease),
   );
 }
 
 /**
- * Whether an address was taken from a gone node just after this Lease's last renewal. The speakers' reports end soon
- * after the node's addresses have moved, but the holder record stays. It does not name the previous holder, so the two
- * are matched by time. If the nodes' clocks differ, the match is missed and the weaker evidence remains.
+ * Whether the address moved because this Lease's speaker stopped. The holder record does not name the previous holder,
+ * so the two are matched by time. If the nodes' clocks differ, the match is missed.
  */
-function precedesFailover({ vips }: ClusterView, { renewTime, leaseSeconds }: SpeakerLease): boolean {
-  return vips.some(({ holder }) => {
-    if (holder?.reason !== "holder-unreachable") return false;
-    const delayMs = Date.parse(holder.since) - Date.parse(renewTime);
-    return delayMs > -SINCE_PRECISION_MS && delayMs < leaseSeconds * 1_000;
-  });
+export function hasMovedFrom(
+  { holder }: VirtualIP,
+  { node, instance, renewTime, leaseSeconds }: SpeakerLease,
+): boolean {
+  if (!holder?.node || holder.node === node) return false;
+  const [delayMs, leaseMs] = [Date.parse(holder.since) - Date.parse(renewTime), leaseSeconds * 1_000];
+  if (holder.reason === "hand-over-shutdown") return instance === "" && Math.abs(delayMs) < leaseMs;
+  if (holder.reason === "holder-lease-expired") return delayMs > 0 && delayMs < 2 * leaseMs;
+  return holder.reason === "holder-unreachable" && delayMs > -SINCE_PRECISION_MS && delayMs < leaseMs;
 }
 
-/** A holder is probed by the other speakers on its segment. If none of them reports it gone, it still replies. */
+/** An announcing holder is probed by the other speakers on its segment. If none reports it gone, it still replies. */
 function isProbedHolder({ vips }: ClusterView, lease: SpeakerLease, running: readonly SpeakerLease[]): boolean {
   const segments = Object.values(lease.nodeInfo.segments);
   const sharesSegment = (peer: SpeakerLease): boolean =>
     isInLayer2(peer) && Object.values(peer.nodeInfo.segments).some((name) => segments.includes(name));
-  return vips.some(({ holder }) => holder?.node === lease.node) && running.some(sharesSegment);
+  const isAnnounced = ({ holder, conditions }: VirtualIP): boolean =>
+    holder?.node === lease.node && findCondition(conditions, "Announced")?.status !== "False";
+  return vips.some(isAnnounced) && running.some(sharesSegment);
 }
 
 /** Returns a row for each of these Services that has an address from Berth and a ready endpoint on a dead node. */

@@ -35,13 +35,8 @@ import { findDhcpCauses, findLeases, type LeaseRow, leaseRow } from "./dhcp.ts";
 import { findPrefixState, formatSuffixes } from "./ipv6-prefix.ts";
 import { clusterProblem, formatProblem, mergeProblems, type Problem } from "./problems.ts";
 import { withoutSteered } from "./steering.ts";
-import {
-  type ClusterView,
-  hasActiveController,
-  hasSpeakerLeaseExpired,
-  logAdvice,
-  noControllerMessage,
-} from "./view.ts";
+import { findOutages, noControllerMessage, type Outage } from "./unreachable-nodes.ts";
+import { type ClusterView, hasActiveController, hasSpeakerLeaseExpired, logAdvice } from "./view.ts";
 
 const MAX_NODES_PER_CELL = 4;
 const MAX_NODES_PER_MESSAGE = 8;
@@ -129,11 +124,12 @@ export interface NodeRow {
 export function buildStatus(view: ClusterView, namespace?: string): Status {
   const reports = listBgpReports(view);
   const bgpNodes = new Map(view.vips.map((vip) => [vip, bgpNodesOf(reports, vip)]));
-  const nodes = nodeRows(view, [...bgpNodes.values()].flat());
+  const outages = findOutages(view);
+  const nodes = nodeRows(view, [...bgpNodes.values()].flat(), outages);
   const { vips, services } = namespace === undefined ? view : objectsInNamespace(view, namespace);
   const pools = view.pools.map((pool) => poolRow(pool, view.context));
   const sessions = listSessions(reports);
-  const causes = findClusterCauses(view, nodes, sessions);
+  const causes = findClusterCauses(view, nodes, sessions, outages);
   const addresses = vips.map((vip) => {
     const { status, problems } = diagnoseAddress(vip, bgpNodes.get(vip) ?? [], view, causes);
     return { row: addressRow(vip, bgpNodes.get(vip) ?? [], status), problems };
@@ -214,10 +210,12 @@ function findClusterCauses(
   view: ClusterView,
   nodes: readonly NodeRow[],
   sessions: readonly NodeSession[],
+  outages: readonly Outage[],
 ): ClusterCauses {
-  const silent = new Set(listSilentOnReadyNodes(view));
+  const unreachable = new Set(outages.flatMap((outage) => outage.nodes));
+  const silent = new Set(listSilentOnReadyNodes(view)).difference(unreachable);
   const nodesWithoutSpeaker = nodes
-    .filter(({ name, speaker }) => speaker !== "runs" && !silent.has(name))
+    .filter(({ name, speaker }) => speaker !== "runs" && !silent.has(name) && !unreachable.has(name))
     .map(({ name }) => name);
   const speakers =
     nodesWithoutSpeaker.length === 0
@@ -227,7 +225,11 @@ function findClusterCauses(
         ];
   return {
     noController: hasActiveController(view) ? undefined : noControllerMessage(view),
-    noSpeaker: [...speakers, ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])])],
+    noSpeaker: [
+      ...speakers,
+      ...(silent.size === 0 ? [] : [silentSpeakerMessage(view, [...silent])]),
+      ...outages.map(({ message }) => message),
+    ],
     ...findPoolCauses(view),
     dhcp: findDhcpCauses(view),
     downPeers: describeDownPeers(sessions),
@@ -304,16 +306,18 @@ function poolRow(pool: IPPool, context: PlanContext): PoolRow {
 }
 
 /** `bgpNodes` names each node once for every address that it announces by BGP. */
-function nodeRows(view: ClusterView, bgpNodes: readonly string[]): readonly NodeRow[] {
+function nodeRows(view: ClusterView, bgpNodes: readonly string[], outages: readonly Outage[]): readonly NodeRow[] {
   const routesByNode = Map.groupBy(bgpNodes, (name) => name);
   // A speaker that shuts down clears its identity (`instance`) in its Lease, and then counts as missing.
   const speakers = new Map(view.speakers.filter((lease) => lease.instance !== "").map((lease) => [lease.node, lease]));
   const vipsByHolder = Map.groupBy(view.vips, ({ holder }) => holder?.node);
+  const unreachable = new Set(outages.flatMap(({ nodes, isCertain }) => (isCertain ? nodes : [])));
   return view.nodes.map((node) => {
     const { name } = node.meta;
     const lease = speakers.get(name);
     const speaker = lease === undefined ? "missing" : hasSpeakerLeaseExpired(view, name) ? "silent" : "runs";
-    const notes = [...nodeNotes(node), ...(lease === undefined ? [] : PROXY_NOTES[readProxyState(lease)])];
+    const proxyNotes = lease === undefined ? [] : PROXY_NOTES[readProxyState(lease)];
+    const notes = [...nodeNotes(node), ...(unreachable.has(name) ? ["unreachable"] : proxyNotes)];
     const bgpRoutes = routesByNode.get(name)?.length ?? 0;
     return { name, speaker, holds: vipsByHolder.get(name)?.length ?? 0, bgpRoutes, notes };
   });

@@ -81,7 +81,3 @@ export function hasActiveController({ controller, leaseAges }: LeaseView): boole
 export function logAdvice({ namespace }: ClusterView): string {
   return `If the pod is running (kubectl -n ${namespace} get pods -o wide), read its log: kubectl -n ${namespace} logs POD. "Unauthorized" means invalid credentials, as after its ServiceAccount was recreated: delete the pod`;
 }
-
-export function noControllerMessage(view: ClusterView): string {
-  return `No controller is active. ${logAdvice(view)}`;
-}

@@ -6,6 +6,8 @@ import type { Labels, ObjectMeta } from "./meta.ts";
 export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 /** Set by an administrator on a node that is shut down and will not come back by itself (KEP-2268). */
 const OUT_OF_SERVICE_TAINT = "node.kubernetes.io/out-of-service";
+/** Set by Kubernetes while the condition Ready is Unknown, which means that the kubelet has stopped reporting. */
+const UNREACHABLE_TAINT = "node.kubernetes.io/unreachable";
 /** Set by Cilium's operator while the node's agent is not ready. The node's forwarding rules are then not updated. */
 export const AGENT_NOT_READY_TAINT = "node.cilium.io/agent-not-ready";
 
@@ -75,6 +77,10 @@ export function isDrained({ meta }: Node): boolean {
 
 export function isOutOfService(node: Node): boolean {
   return node.taints.some((taint) => taint.key === OUT_OF_SERVICE_TAINT);
+}
+
+export function hasUnreachableTaint(node: Node): boolean {
+  return node.taints.some((taint) => taint.key === UNREACHABLE_TAINT);
 }
 
 export function isAgentNotReady(node: Node): boolean {

@@ -8,6 +8,7 @@ import type { KubeApi } from "../../lib/kube/api.ts";
 import { KubeError } from "../../lib/kube/errors.ts";
 import type { Json } from "../../lib/model/decode.ts";
 import { parseMeta } from "../../lib/model/decode.ts";
+import { parseSpeakerLease } from "../../lib/model/speaker-lease.ts";
 import { clientOf } from "../lib/kube/memory-api.ts";
 import { controller, node, pod, pool, service, slice, speaker, vip } from "../objects.ts";
 
@@ -16,9 +17,20 @@ export type Lists = Readonly<Record<string, readonly Json[]>>;
 
 /** Returns the list or the single object that the path names. Namespaces and selectors are ignored. */
 export function lookUp(lists: Lists, path: string): Json | undefined {
+  if (path.includes("/kube-node-lease/")) return { items: kubeletLeases(lists) };
   const [resource = "", name = ""] = path.split("/").slice(-2);
   const list = lists[name];
   return list === undefined ? lists[resource]?.find((object) => parseMeta(object)?.name === name) : { items: list };
+}
+
+/** Every kubelet has renewed its Lease well after the speaker, so an expired speaker's node is alive. */
+function kubeletLeases({ leases = [] }: Lists): readonly Json[] {
+  return leases
+    .flatMap((raw) => parseSpeakerLease(raw) ?? [])
+    .map(({ node: name, renewTime }) => ({
+      metadata: { name },
+      spec: { renewTime: new Date(Date.parse(renewTime) + 60_000).toJSON() },
+    }));
 }
 
 /**

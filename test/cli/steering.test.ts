@@ -113,7 +113,7 @@ describe("n2 has died with one of two pods", () => {
   test.each(["svc/web", ADDRESS])("explain %s shows the steering, and no failure is reported", async (subject) => {
     expect(await diagnose({}, subject)).toEqual({
       steering: STEERING,
-      conclusion: expect.stringMatching(/^No problems found/),
+      conclusion: expect.stringMatching(/^Node n2 is unreachable.* are steered/),
       problems: [],
     });
   });

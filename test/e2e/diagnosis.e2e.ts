@@ -170,9 +170,13 @@ test("names the ready endpoints on a dead holder, also after the speakers' repor
   await berth.holder(address, (node) => node === "n3");
   await lab.pullCable("n3");
   try {
-    await runUntil("explain svc/pair", /✗ Endpoints +IPv4: ready on n2, n3\s+but n3 seems dead/);
-    const text = await runUntil("status", /^n3 +silent/m);
+    const explanation = await runUntil("explain svc/pair", /✗ Endpoints +IPv4: ready on n2, n3\s+but n3 seems dead/);
+    const [text, doctor] = await Promise.all([runUntil("status", /^n3 +silent/m), run("doctor --no-connect")]);
     expect(text).toMatch(/Ready endpoints .* n3 seems dead.*turn on markPodsNotReady.*\n +diagnosis\/pair/);
+    for (const output of [text, explanation, doctor]) {
+      expect(output).toMatch(new RegExp(`Node n3 is unreachable .*\\s.*${address}.* moved to n[12]`));
+      expect(output).not.toMatch(/credentials|restart kube-proxy/);
+    }
   } finally {
     await lab.plugCable("n3");
     await tenant.remove("pair");

@@ -50,6 +50,8 @@ test("UDP flows resume, connections to the dead pod are reset, and those to a li
     expect(metrics).toContain(`berth_speaker_address_steered{address="${address}",dead_node="n3"} 1`);
   const explanation = await berth.cli("c1", ["explain", "-n", tenant.ns, "svc/web"]);
   expect(explanation.stdout).toMatch(/steer.*n3/);
+  expect(explanation.stdout).toMatch(/Node n3 is unreachable .*\s+New connections to .* are steered around its pods/);
+  expect(explanation.stdout).not.toMatch(/No problems found|credentials/);
   expectNoNewFailure(await finishRequests({ ...fault, returnMs: Number.POSITIVE_INFINITY }));
   for (const flow of udp) expect(resumedAfterMs(flow.results, "n3", fault.beforeMs)).toBeLessThan(2_500);
   for (const stream of toDead) {

@@ -1,4 +1,4 @@
-/** Tests what `status`, `explain` and `doctor` report about ready endpoints on a node that seems dead. */
+/** Tests what `status`, `explain` and `doctor` report about a node that seems dead, and its ready endpoints. */
 
 import { describe, expect, test } from "@jest/globals";
 import { withEndpointsOnDeadNodes } from "../../../cli/cluster/dead-nodes.ts";
@@ -11,7 +11,18 @@ import { buildStatus } from "../../../controller/view/status.ts";
 import type { KubeApi } from "../../../lib/kube/api.ts";
 import { errorFromStatus } from "../../../lib/kube/errors.ts";
 import { fields, type Json } from "../../../lib/model/decode.ts";
-import { controller, node, type ServiceParts, service, slice, speaker, vip } from "../../objects.ts";
+import { notAnnounced } from "../../controller/view/fixtures.ts";
+import {
+  controller,
+  node,
+  type ServiceParts,
+  service,
+  slice,
+  speaker,
+  unreachableNode,
+  vip,
+  withSpec,
+} from "../../objects.ts";
 import { fakeApiFor, HEALTHY_CLUSTER, type Lists, noSleep, observe } from "../fixtures.ts";
 import { expectConsistent } from "../reports.ts";
 
@@ -71,7 +82,7 @@ const explain = (situation: Situation, subject = "svc/web") =>
     subject,
   ).then(expectConsistent);
 
-const SPEAKER_SILENT = expect.stringContaining("The speaker on n2 is not renewing its Lease");
+const UNREACHABLE = expect.stringContaining("Node n2 is unreachable");
 const REPORTED: Situation = { n1: gone("n1", "n2") };
 const EXPIRED: Situation = { silentMs: 20_000, kubeletSilentMs: 20_000 };
 const HELD_BY_N2: Lists = { virtualips: [vip("10.0.0.10", "web", { holder: "n2" })] };
@@ -83,6 +94,7 @@ test.each<readonly [string, Situation, string]>([
   ["both have expired, by a clock that is ahead", { silentMs: -60_000, kubeletSilentMs: -60_000 }, "leases"],
   ["it is a holder that no speaker can probe", { ...EXPIRED, n1: segment("n0"), lists: HELD_BY_N2 }, "leases"],
   ["its speaker's Lease has expired and its kubelet's is not readable", { silentMs: 20_000 }, "speaker-lease"],
+  ["its kubelet's Lease is not due yet", { silentMs: 10_000, kubeletSilentMs: 9_000 }, "speaker-lease"],
 ])("a node seems dead if %s", async (_, situation, evidence) => {
   expect((await status(situation)).endpointsOnDeadNodes).toMatchObject([
     { service: "default/web", nodes: ["n2"], evidence },
@@ -94,7 +106,6 @@ test.each<readonly [string, Situation, string]>([
 
 test.each<readonly [string, Situation]>([
   ["the node is reported gone but renews its Lease", { ...REPORTED, silentMs: 3_000 }],
-  ["only the speaker's Lease has expired, and the kubelet's is not due", { silentMs: 10_000, kubeletSilentMs: 9_000 }],
   ["the kubelet outlived the speaker, by a clock that is behind", { silentMs: 90_000, kubeletSilentMs: 60_000 }],
   ["an earlier speaker process wrote the report", { n1: gone("old", "n2"), kubeletSilentMs: 0 }],
   [
@@ -121,6 +132,88 @@ test.each<readonly [string, Situation]>([
   expect(JSON.stringify(await explain(situation))).not.toContain("dead");
 });
 
+describe("status, doctor and explain", () => {
+  const steers = (renewTime = "") => ({
+    "berth.dev/steering": JSON.stringify({
+      instance: "n1/1",
+      deadNodes: [{ node: "n2", renewTime, addresses: ["10.0.0.10"] }],
+    }),
+  });
+  const notReady = { nodes: [node("n1"), unreachableNode("n2")], endpointslices: [slice("web", "n1")] };
+  const heldByN2 = (reason: string) => [
+    vip("10.0.0.10", "web", { holder: "n2", conditions: [notAnnounced(reason, reason)] }),
+  ];
+  const released = () => withSpec(speaker("n2"), { holderIdentity: "" });
+  const MOVED = "10.0.0.10 moved to n1";
+  const STEERED = "New connections to 10.0.0.10 are steered around its pods";
+
+  async function reports(situation: Situation): Promise<readonly string[]> {
+    const snapshot = await read(apiFor(situation));
+    const findings = runChecks(snapshot, { version: "v1.36.0", proxy: undefined, daemonSets: [], isInstalled: true });
+    const explanations = [await explain(situation), await explain(situation, "10.0.0.10")];
+    return [buildStatus(snapshot), findings, ...explanations].map((report) => JSON.stringify(report));
+  }
+
+  test.each<readonly [string, Situation, string]>([
+    ["seconds after a failover", { failoverAgoMs: 3_000 }, `is unreachable.*${MOVED}`],
+    ["with steering", { failoverAgoMs: 3_000, n1: steers() }, `is unreachable.*${MOVED}.*${STEERED}`],
+    ["an hour later", { silentMs: 3_602_000, failoverAgoMs: 3_600_000, lists: notReady }, `is unreachable.*${MOVED}`],
+    ["if it never replied after a power cut", { silentMs: 600_000, n1: steers() }, `is unreachable.*${STEERED}`],
+    ["if it held nothing and was not probed", EXPIRED, "may be unreachable"],
+    [
+      "if no node can take over",
+      { n1: segment("n1"), lists: { virtualips: heldByN2("HolderUnreachable") } },
+      "is unreachable",
+    ],
+    [
+      "if its address has no endpoint",
+      { n1: segment("n1"), lists: { ...notReady, virtualips: heldByN2("NoEndpoint") } },
+      "is unreachable",
+    ],
+    [
+      "if it ran the controller",
+      { lists: { ...notReady, leases: [speaker("n1"), released(), controller(60_000)] } },
+      "is unreachable",
+    ],
+  ])("name the node, and not its speaker, %s", async (_, situation, pattern) => {
+    for (const report of await reports(situation)) {
+      expect(report).toMatch(new RegExp(`Node n2 ${pattern}`));
+      expect(report).not.toMatch(/credentials|restart kube-proxy|No speaker is running|No problems found/);
+    }
+  });
+
+  test("name a rebooting node that has handed its address over and released its Lease", async () => {
+    const holder = { node: "n1", epoch: 2, since: ago(2_000), reason: "hand-over-shutdown" };
+    const virtualips = [{ ...fields(vip("10.0.0.10", "web")), status: { holder } }];
+    const leases = [speaker("n1", 0, steers()), released(), controller()];
+    for (const report of await reports({ lists: { virtualips, leases } }))
+      expect(report).toMatch(new RegExp(`Node n2 is unreachable [^"]*${MOVED}. ${STEERED}`));
+  });
+
+  test("believe a steering report at once, but only until the node renews its Lease", async () => {
+    const renewTime = ago(0);
+    const notesIf = async (reportedTime: string) => {
+      const leases = [speaker("n1", 0, steers(reportedTime)), withSpec(speaker("n2"), { renewTime }), controller()];
+      return (await status({ lists: { leases } })).nodes[1]?.notes;
+    };
+    expect([await notesIf(renewTime), await notesIf(ago(30_000))]).toEqual([["unreachable"], []]);
+  });
+
+  test.each<readonly [string, Situation]>([
+    ["its kubelet renews its Lease", { silentMs: 20_000, kubeletSilentMs: 0 }],
+    ["it replies to probes", { ...EXPIRED, n1: segment("n1"), lists: HELD_BY_N2 }],
+    ["it is Ready long after a failover", { silentMs: 602_000, failoverAgoMs: 600_000 }],
+    ["all speakers have stopped", { lists: { leases: [speaker("n1", 20_000), speaker("n2", 20_000), controller()] } }],
+  ])("blame the speaker, and not the node, if %s", async (_, situation) => {
+    expect((await status(situation)).problems).toEqual([expect.stringMatching(/credentials.*restart kube-proxy/)]);
+    expect((await reports(situation)).join()).not.toContain(" unreachable");
+  });
+
+  test("do not call a NotReady node unreachable while its speaker runs", async () => {
+    expect((await reports({ silentMs: 0, lists: notReady })).join()).not.toContain(" unreachable");
+  });
+});
+
 const OPTED_OUT = { services: [web({ annotations: { "berth.dev/mark-pods-not-ready": "false" } })] };
 
 test.each<readonly [string, Situation, RegExp]>([
@@ -130,10 +223,7 @@ test.each<readonly [string, Situation, RegExp]>([
   ["is on but the Service opts out", { markPods: "true", lists: OPTED_OUT }, /opts out.*remove its annotation/],
   ["cannot help", { lists: { endpointslices: [slice("web", "n2")] } }, /all connections fail.*on several nodes$/],
 ])("the remedy fits if the setting %s", async (_, situation, remedy) => {
-  expect((await status({ ...REPORTED, ...situation })).problems).toEqual([
-    expect.stringMatching(remedy),
-    SPEAKER_SILENT,
-  ]);
+  expect((await status({ ...REPORTED, ...situation })).problems).toEqual([expect.stringMatching(remedy), UNREACHABLE]);
   expect((await explain({ ...REPORTED, ...situation })).conclusion).toMatch(remedy);
 });
 
@@ -147,7 +237,7 @@ test.each(["svc/web", "10.0.0.10"])("explain %s fails the check of the endpoints
 test("with externalTrafficPolicy Local, the endpoints are named but are no problem", async () => {
   const situation = { ...REPORTED, lists: { services: [web({ spec: { externalTrafficPolicy: "Local" } })] } };
   expect(await status(situation)).toMatchObject({
-    problems: [SPEAKER_SILENT],
+    problems: [UNREACHABLE],
     endpointsOnDeadNodes: [{ nodes: ["n2"] }],
   });
   const { links, conclusion } = await explain(situation);
@@ -206,9 +296,9 @@ test("status gives Services with the same problem one line, and respects the nam
   };
   expect((await status({ ...REPORTED, lists })).problems).toEqual([
     expect.stringMatching(/^default\/web, default\/api: Ready endpoints still get traffic, but n2 seems dead/),
-    SPEAKER_SILENT,
+    UNREACHABLE,
   ]);
-  expect((await status({ ...REPORTED, lists }, "shop")).problems).toEqual([SPEAKER_SILENT]);
+  expect((await status({ ...REPORTED, lists }, "shop")).problems).toEqual([UNREACHABLE]);
 });
 
 test("in a healthy cluster, status reads neither EndpointSlices nor the kubelets' Leases", async () => {
@@ -246,7 +336,7 @@ describe("doctor", () => {
   });
 
   test("reports the endpoints, and gives them as the cause of a failed connection", async () => {
-    expect(await problems(REPORTED)).toEqual([expect.stringContaining("n2 seems dead"), SPEAKER_SILENT]);
+    expect(await problems(REPORTED)).toEqual([expect.stringContaining("n2 seems dead"), UNREACHABLE]);
     const snapshot = await read(apiFor(REPORTED));
     const attempt = { outcome: "timed-out", text: "timed out" } as const;
     const tested = chooseTargets(snapshot).targets.map((target) => ({ ...target, attempt }));

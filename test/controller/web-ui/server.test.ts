@@ -4,6 +4,7 @@ import { get } from "node:http";
 import { afterEach, expect, test } from "@jest/globals";
 import { describeMoveReason } from "../../../controller/view/moves.ts";
 import type { PageState } from "../../../controller/web-ui/page-state.ts";
+import { fields } from "../../../lib/model/decode.ts";
 import { MOVE_REASONS } from "../../../speaker/layer2/reasons.ts";
 import { HEALTHY_CLUSTER } from "../../cli/fixtures.ts";
 import { controller, node, pool, speaker, vip, withSpec } from "../../objects.ts";
@@ -71,6 +72,17 @@ test("names the ready endpoints on a node that seems dead, once it has listed th
   shown.advance(8_000);
   await stateOf(shown);
   expect((await stateOf(shown)).problems).toContainEqual(expect.stringMatching(/default\/web.*n2 seems dead/));
+});
+
+test("says that a node is unreachable, and where its address went", async () => {
+  shown = await servePage(HEALTHY_CLUSTER);
+  const holder = { node: "n2", epoch: 2, since: new Date().toISOString(), reason: "holder-unreachable" };
+  shown.change("virtualips", { ...fields(vip("10.0.0.10", "web")), status: { holder } });
+  shown.advance(20_000);
+  shown.change("leases", speaker("n2", -20_000));
+  expect((await stateOf(shown)).problems).toEqual([
+    "Node n1 is unreachable (no reply to probes). 10.0.0.10 moved to n2. Check its power and network",
+  ]);
 });
 
 test.each([-300_000, 300_000])("judges a speaker whose clock is %i ms behind by its renewals", async (skewMs) => {
