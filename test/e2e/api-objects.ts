@@ -72,6 +72,7 @@ export interface PodObject {
     readonly namespace: string;
     readonly uid: string;
     readonly labels?: Readonly<Record<string, string>>;
+    readonly creationTimestamp: string;
     readonly deletionTimestamp?: string;
   };
   readonly spec: { readonly nodeName: string; readonly containers: readonly { readonly image: string }[] };
