@@ -41,11 +41,14 @@ export function outageLinks(snapshot: Snapshot, vips: readonly VirtualIP[]): rea
 }
 
 function steeringLinks(snapshot: Snapshot, service: ServiceDetails): readonly Link[] {
-  const lines = findSteeredAddresses(snapshot, service).map(
-    ({ address, holder, deadNodes }) =>
-      `${holder} steers new connections to ${address} around the pods on ${formatList(deadNodes)}, which ${deadNodes.length === 1 ? "seems" : "seem"} dead`,
-  );
-  return lines.length === 0 ? [] : [{ what: "Steering", state: "open", lines }];
+  const steered = findSteeredAddresses(snapshot, service);
+  const lines = steered.map(({ address, holder, deadNodes, isSuspected }) => {
+    const finding = isSuspected ? "may be rebooting or off" : `${deadNodes.length === 1 ? "seems" : "seem"} dead`;
+    return `${holder} steers new connections to ${address} around the pods on ${formatList(deadNodes)}, which ${finding}`;
+  });
+  const suspects = new Set(steered.flatMap(({ deadNodes, isSuspected }) => (isSuspected ? deadNodes : [])));
+  const wayOut = `The kubelet accepts no connections on ${formatList([...suspects])}. If this persists, check that the kubelet or k3s is running`;
+  return lines.length === 0 ? [] : [{ what: "Steering", state: "open", lines, ...(suspects.size > 0 && { wayOut }) }];
 }
 
 /** The endpoints of a Service without a selector need not be pods. */

@@ -12,6 +12,8 @@ export interface SteeredAddress {
   readonly holder: string;
   /** The nodes that the holder steers around, and that have a ready endpoint of the Service. Sorted. */
   readonly deadNodes: readonly string[];
+  /** The holder has no verdict on some of them. */
+  readonly isSuspected: boolean;
 }
 
 /** A report lists addresses, which Services can share. So the Service must itself be one that a speaker steers. */
@@ -22,12 +24,13 @@ export function findSteeredAddresses(view: ClusterView, service: Service): reado
   return vipsOfService(view.context.allocations, key).flatMap(({ address, holder }) => {
     const lease = view.speakers.find(({ node }) => node === holder?.node);
     if (lease === undefined || hasSpeakerLeaseExpired(view, lease.node)) return [];
-    const deadNodes = (readSteeringReport(lease)?.deadNodes ?? [])
-      .filter(({ node, addresses }) => readyNodes.has(node) && addresses.includes(address))
-      .map(({ node }) => node)
-      .sort();
+    const reported = (readSteeringReport(lease)?.deadNodes ?? []).filter(
+      ({ node, addresses }) => readyNodes.has(node) && addresses.includes(address),
+    );
+    const isSuspected = reported.some((one) => one.isSuspected);
+    const deadNodes = reported.map(({ node }) => node).sort();
     const hasLivePod = deadNodes.length < readyNodes.size;
-    return deadNodes.length > 0 && hasLivePod ? { address, holder: lease.node, deadNodes } : [];
+    return deadNodes.length > 0 && hasLivePod ? { address, holder: lease.node, deadNodes, isSuspected } : [];
   });
 }
 

@@ -128,6 +128,17 @@ describe("n2 has died with one of two pods", () => {
     expect(await diagnose(changes)).toEqual({ steering: undefined, ...FAILING });
   });
 
+  test("a suspect whose speaker still runs is not called dead", async () => {
+    const suspects = report("n1", {
+      deadNodes: [{ node: "n2", renewTime: "", addresses: [ADDRESS], isSuspected: true }],
+    });
+    expect(await diagnose({ leases: [speaker("n1", 0, suspects), speaker("n2"), controller()] })).toEqual({
+      steering: [expect.stringMatching(/n2, which may be rebooting or off$/)],
+      conclusion: expect.stringContaining("The kubelet accepts no connections on n2"),
+      problems: [],
+    });
+  });
+
   const ports = ["TCP", "SCTP"].map((protocol) => ({ protocol, port: 80 }));
 
   test("the remedy is avoidDeadNodes if the setting is off", async () => {
