@@ -150,7 +150,7 @@ describe("kube-proxy readiness", () => {
     let checked: string[] = [];
     let results: Readonly<Record<string, ProxyCheckResult>> = { "10.0.0.1": 200 };
     let runTimer = (): void => {};
-    createProxyMonitor({
+    const monitor = createProxyMonitor({
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: silentLogger,
       addresses: () => ["10.0.0.1"],
@@ -166,7 +166,9 @@ describe("kube-proxy readiness", () => {
         checked.push(host);
         return results[host] ?? "refused";
       },
-    }).start();
+    });
+    monitor.start();
+    expect(monitor.hasStopped()).toBe(false);
     const runRound = async (next: typeof results): Promise<readonly string[]> => {
       [checked, results] = [[], next];
       runTimer();
@@ -180,7 +182,9 @@ describe("kube-proxy readiness", () => {
     expect(reported).toEqual([false, true]);
     expect(await runRound({ "::1": 503 })).toEqual(["::1", "127.0.0.1", "10.0.0.1"]);
     expect(reported).toEqual([false, true, false]);
+    expect(monitor.hasStopped()).toBe(false);
     await runRound({});
+    expect(monitor.hasStopped()).toBe(true);
     await runRound({ "::1": 200 });
     expect(seen).toEqual([false, true]);
   });

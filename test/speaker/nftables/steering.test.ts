@@ -87,6 +87,22 @@ test("a change of endpoints starts an update without waiting for the next poll",
   expect(kernel.table).toContain(RULE);
 });
 
+test("an address that arrives starts an update without waiting for the next poll", async () => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { kernel, step, pollAfter } = await started({ onReport: (report) => report.includes("n3") && resolve() });
+  await pollAfter(1_000, { ...GONE, table: [] });
+  step(GONE);
+  await promise;
+  expect(kernel.table).toContain(RULE);
+});
+
+test("the Services are listed again after etcd was restored", async () => {
+  const { steering, seen, pollAfter } = await started();
+  steering.onHeartbeatEvent({ type: "rollback" });
+  await pollAfter(0);
+  expect(seen.lists).toEqual(["services"]);
+});
+
 test("each poll renews the rules without reading conntrack, for days without an API server", async () => {
   const { kernel, cluster, pollAfter } = await started();
   cluster.isUp = false;
