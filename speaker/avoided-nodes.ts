@@ -5,10 +5,10 @@ export interface AvoidedNode {
    * - "suspected": its pods may be gone. Connections that they have answered are left alone.
    * - "dead": it stopped replying to probes.
    * - "confirmed": it has not replied for so long that open connections to its pods are reset.
-   * - "restarted": it is alive again, but the rules that exist still avoid its pods.
+   * - "restarted": it is alive again, so it causes no new rules. Existing rules still avoid its pods.
    */
   readonly state: "suspected" | "dead" | "confirmed" | "restarted";
-  /** Of its Lease when it died; "" if it is only suspected. */
+  /** The `spec.renewTime` of its speaker's Lease when it died; "" if it is only suspected. */
   readonly renewTime: string;
 }
 

@@ -28,7 +28,7 @@ export interface Node {
   readonly taints: readonly { readonly key: string; readonly value: string; readonly effect: string }[];
   /** Condition Ready is True. */
   readonly ready: boolean;
-  /** As in NodeAddressList. */
+  /** When the Node turned NotReady; absent while it is Ready. */
   readonly notReadySince?: string | undefined;
   /** Condition NetworkUnavailable is True; absent counts as False, since only some CNIs write it. */
   readonly networkUnavailable: boolean;

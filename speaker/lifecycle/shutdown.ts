@@ -14,8 +14,8 @@ import { assertNever } from "../../lib/runtime/errors.ts";
  */
 const HEARTBEAT_REPORT_TIMEOUT_MS = 1_500;
 /**
- * The same wait in a reboot, after which the process exits. The API server has probably stopped with the kubelet. The
- * node's pods are exiting, and the other nodes take over only once this one no longer replies.
+ * Replaces HEARTBEAT_REPORT_TIMEOUT_MS in a reboot, and the process then exits. The API server has probably stopped with
+ * the kubelet. The node's pods are exiting, and the other nodes take over only once this one no longer replies.
  */
 const NODE_STOPPING_TIMEOUT_MS = 200;
 /**

@@ -61,7 +61,7 @@ describe("packageOwners", () => {
       "speaker/loop.ts",
       'import { connect } from "node:net";',
       [
-        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, lib/kube/{connect,transport,user-timeout}.ts, lib/program/health-probe.ts, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
+        "1: node:net is imported by speaker/sockets/**, speaker/bgp/io/**, speaker/layer2/io/kubelet-watcher.ts, lib/kube/{connect,transport,user-timeout}.ts, lib/program/health-probe.ts, controller/dead-nodes/kubelet-ports.ts, cli/doctor/reachability.ts, cli/commands/ui.ts, cli/connect/** only",
       ],
     ],
     [

@@ -171,7 +171,8 @@ export function declineAddress(context: ElectionContext): void {
 /**
  * Keeps this node in the record while its cluster link is down, unless the successor still reaches the API server. If
  * the switch is rebooting, the address need not move. If only this node's cable is out, the successor takes over by
- * itself. A probe shows which it was when the link is back. Returns whether the hand-over is deferred.
+ * itself. When the link is back, this node probes the address to see whether the successor has it. Returns whether the
+ * hand-over is deferred.
  */
 function deferHandOver(context: ElectionContext, next: Candidate | undefined): boolean {
   const { state, view, placement } = context;
@@ -180,7 +181,7 @@ function deferHandOver(context: ElectionContext, next: Candidate | undefined): b
   if (to === undefined || state.record === undefined || hasRenewedSinceLinkChange(view, (next ?? to).node))
     return false;
   state.deferredHandOver = { epoch: state.record.epoch, to };
-  // A renewal does not run the elections.
+  // Poll, because a peer's Lease renewal does not trigger the election.
   scheduleWake(context, context.now + TIMES.peerRetryMs);
   return true;
 }

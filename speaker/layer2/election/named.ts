@@ -31,7 +31,10 @@ export function runNamedRole(context: ElectionContext): void {
     return;
   }
   if (deferredSuccessor(context) !== undefined) {
-    if (isDueElseWake(context, forwardingFromMs(context.view, iface.interface))) startProbe(context, "after-link-loss");
+    // The wait is short, because an unannounced address is worse than a needless move.
+    const latestMs = context.view.clusterLink.sinceMs + TIMES.startupSettleMs;
+    if (isDueElseWake(context, Math.min(forwardingFromMs(context.view, iface.interface), latestMs)))
+      startProbe(context, "after-link-loss");
     return;
   }
   // The epoch went backwards, so etcd was restored. Probe, and then rewrite the record with a new highest epoch.

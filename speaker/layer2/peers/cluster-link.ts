@@ -1,7 +1,7 @@
 /**
- * Tracks the cluster link, which is the link with this node's InternalIP. Most nodes lose the API server with it. The
- * only server does not, and sees all other Leases expire. It cannot tell whether its own cable is out or the switch is
- * rebooting, and a switch that boots gives its ports a carrier long before they forward.
+ * Tracks the cluster link, which is the link with this node's InternalIP. While it is down, the only server still
+ * reaches its local API server, and sees all other Leases expire. It cannot tell whether its own cable is out or the
+ * switch is rebooting, and a switch that boots gives its ports a carrier long before they forward.
  */
 import { type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import type { Link } from "../../sockets/link.ts";
@@ -41,10 +41,12 @@ interface LinkView {
 
 /** From when the interface's port counts as forwarding, after the cluster link has come back. */
 export function forwardingFromMs({ clusterLink, connectivity }: LinkView, interfaceName: string): number {
-  if (!clusterLink.isUp) return Number.NEGATIVE_INFINITY;
   const own = connectivity.get(interfaceName);
+  // An InternalIP from DHCP returns only once the port forwards, but probing over IPv6 restarts with the carrier.
+  const restartedMs = own !== undefined && own.sinceMs > clusterLink.sinceMs ? own.sinceMs : Number.NEGATIVE_INFINITY;
+  const carrierMs = clusterLink.isUp ? clusterLink.sinceMs : restartedMs;
   const firstReplyMs = own?.connected === true ? own.lastReplyMs : Number.POSITIVE_INFINITY;
-  return Math.min(firstReplyMs, clusterLink.sinceMs + FORWARDING_DELAY_MS);
+  return Math.min(firstReplyMs, carrierMs + FORWARDING_DELAY_MS);
 }
 
 /** Until then, a peer that does not reply may only be waiting for the switch. */

@@ -12,7 +12,7 @@ interface InterfaceConnectivity {
   readonly connected: boolean | undefined;
   /** When probing began on the interface. It begins again when the interface regains its carrier. */
   readonly sinceMs: number;
-  /** When the last reply had arrived as `connected` last changed. -Infinity if there never was one. */
+  /** The time of the latest reply, recorded only when `connected` changes. -Infinity if there never was one. */
   readonly lastReplyMs: number;
 }
 

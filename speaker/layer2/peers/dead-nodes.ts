@@ -27,6 +27,8 @@ const SHORT_OUTAGE_MS = 2_900;
 /** A node that is not probed continuously may have been alive for this long after its last reply. */
 const LAST_REPLY_SLACK_MS = 5_000;
 /**
+ * How long a verdict must last before open connections are reset.
+ *
  * This is a monitor's report after four seconds, and any other node's second one, after about 3.2 s. Their third would
  * come too late: a client on a LAN retransmits 6.6 s after the fault, and then not before 13 s.
  */
@@ -130,7 +132,7 @@ function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: numbe
   return dead.state === "confirmed" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
 }
 
-/** The Ready condition may date from before the node died. Kubernetes then corrects it within PROXY_LAG_MS. */
+/** If Ready dates from before the node died, the node controller corrects it while the node is still "restarted". */
 function isReadyWithoutSpeaker({ peers, peerLeases }: PeerView, name: string, now: number): boolean {
   const peer = peers.get(name);
   return peer?.node?.ready === true && peer.lease !== "fresh" && !isWatchOutage(peerLeases, now);
@@ -152,21 +154,20 @@ const SUSPECTED: AvoidedNode = { state: "suspected", renewTime: "" };
 
 /**
  * The nodes to steer around. There are none if more than half of the running nodes seem dead, since this node is then
- * more likely the one that is cut off. Suspects are added only if that leaves half of the nodes in use. Nodes that are
- * NotReady are left out of the counts.
+ * more likely the one that is cut off. Suspects count as alive, and nodes that are NotReady are left out of both counts.
  */
-export function nodesToAvoid(dead: AvoidedNodes, view: PeerView, suspects: readonly string[] = []): AvoidedNodes {
+export function nodesToAvoid(
+  dead: AvoidedNodes,
+  { peers, peerLeases }: PeerView,
+  suspects: readonly string[] = [],
+): AvoidedNodes {
   if (dead.size === 0 && suspects.length === 0) return dead;
-  const known = new Map(dead.entries().filter(([node]) => view.peerLeases.peers.has(node)));
-  if (isMajority(known, view)) return new Map();
-  const withSuspects = new Map(known);
-  for (const node of suspects) if (!isDead(known.get(node))) withSuspects.set(node, SUSPECTED);
-  return isMajority(withSuspects, view) ? known : withSuspects;
-}
-
-function isMajority(avoided: AvoidedNodes, { peers, peerLeases }: PeerView): boolean {
-  const others = peers.values().filter(({ name, isVoter, node }) => node?.ready && (isVoter || avoided.has(name)));
-  const running = [peerLeases.self, ...others.map(({ name }) => name)];
-  const down = running.filter((name) => avoided.has(name) && avoided.get(name)?.state !== "restarted");
-  return down.length * 2 > running.length;
+  const avoided = new Map(dead.entries().filter(([node]) => peerLeases.peers.has(node)));
+  const running = [...peers].filter(
+    ([name, { isVoter, node }]) => node?.ready === true && (isVoter || avoided.has(name)),
+  );
+  const deadCount = running.filter(([name]) => isDead(avoided.get(name))).length;
+  if (deadCount * 2 > running.length + 1) return new Map();
+  for (const node of suspects) if (!isDead(avoided.get(node))) avoided.set(node, SUSPECTED);
+  return avoided;
 }

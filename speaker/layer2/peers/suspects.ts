@@ -1,6 +1,6 @@
 /**
- * Finds the nodes whose pods may be gone although there is no verdict. The evidence is weak, so it steers only new
- * connections, and only for SUSPICION_MS. There are two kinds:
+ * Finds the nodes whose pods may be gone although the failure detector has no verdict on them. The evidence is weak, so
+ * it steers only new connections, and only for SUSPICION_MS. There are two kinds:
  * - The kubelet's port accepted connections, and now refuses them. That is the first sign of a reboot: the pods exit
  *   next, and the kernel replies to probes long after. A restart of the kubelet or of k3s looks the same. Waiting for the
  *   speaker to leave as well would tell them apart, but a server's speaker has by then lost the API server.
@@ -11,7 +11,7 @@ import type { AvoidedNodes } from "../../avoided-nodes.ts";
 import { type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import { leaseMissedMs } from "../../lease/timings.ts";
 import { type NodeInterface, sharesSegment, withParsedSubnets } from "../candidates/interfaces.ts";
-import { type ClusterLink, linkSettledMs } from "./cluster-link.ts";
+import { type ClusterLink, forwardingFromMs } from "./cluster-link.ts";
 import type { Connectivity } from "./connectivity.ts";
 import { pathKey } from "./path.ts";
 
@@ -68,7 +68,7 @@ function hasNeverReplied(view: SuspectView, node: string, avoided: AvoidedNodes,
     const sinceMs = connectivity.get(own.name)?.sinceMs;
     // The Lease may have been listed a moment after probing began. A later change is a renewal.
     if (sinceMs === undefined || peer.changedMs > sinceMs + WATCH_LAG_MAX_MS) return false;
-    const fromMs = Math.max(sinceMs, peer.changedMs, linkSettledMs(view, own.name)) + FIRST_REPLY_MS;
+    const fromMs = Math.max(sinceMs, peer.changedMs, forwardingFromMs(view, own.name)) + FIRST_REPLY_MS;
     if (now < fromMs || now >= fromMs + SUSPICION_MS) return false;
     return withParsedSubnets(peer.lease.nodeInfo.interfaces).some((other) => sharesSegment(own, other));
   });

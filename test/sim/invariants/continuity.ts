@@ -9,7 +9,6 @@
  *
  * Gaps are allowed in these cases:
  * - After a period without endpoints, the speaker first probes whether a foreign host has taken the address.
- * - A holder that kept its record without a carrier waits until its port forwards, to probe for a successor.
  * - After etcd is restored from a backup, the restored record wins and a node that it does not name withdraws.
  * - On a one-way, lossy or split network, two nodes sometimes take over the same address. A node that sees the other's
  *   announcement and cannot read the record in time withdraws, and probes before it resumes.
@@ -192,8 +191,7 @@ export class ContinuityChecker {
     const network = this.#context.networkFor(address);
     if (network.unplugged.has(node) || network.off.has(node) || network.unanswered.has(`${node} ${address}`))
       return undefined;
-    const { idleEndedMs, deferredHandOver } = process.state.addresses.get(meta.name) ?? {};
-    if (deferredHandOver !== undefined && network.isAlone(node)) return undefined;
+    const { idleEndedMs } = process.state.addresses.get(meta.name) ?? {};
     if (idleEndedMs !== undefined && process.msSince(idleEndedMs) < PROBING_MS) return undefined;
     const placement = process.state.placements.get(meta.name);
     // No node is eligible, or this one is not. Without an endpoint there is nothing to announce.

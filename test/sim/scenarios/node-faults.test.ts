@@ -1,12 +1,14 @@
 /** Reboots, a stopped k3s, the switch's reboot and a power cut, with avoidDeadNodes and one server. */
+
 import { describe, expect } from "@jest/globals";
 import { SUSPICION_MS } from "../../../speaker/layer2/peers/suspects.ts";
 import { longTest } from "../../long-test.ts";
 import { injectFault } from "../faults.ts";
-import { ADDRESS, allViolations, FOR_LONG_MS, moveReasons, runUntil, settledCluster } from "../fixtures.ts";
+import { ADDRESS, allViolations, FOR_LONG_MS, moveReasons, post, runUntil, settledCluster } from "../fixtures.ts";
 import { checkAvoidedNodes } from "../invariants/avoided-nodes.ts";
 import { powerOff, reboot, rebootSwitch, SIGTERM_AFTER_MS, stopK3s } from "../node-faults.ts";
 import type { Cluster, ClusterOptions } from "../world/cluster.ts";
+import { link } from "../world/objects.ts";
 
 function settled(options: Partial<ClusterOptions> = {}) {
   const { cluster, holder, others } = settledCluster({ avoidsDeadNodes: true, hosts: false, ...options });
@@ -68,7 +70,7 @@ describe("k3s stops on the holder", () => {
     powerOff(cluster, server);
     for (const node of [holder, agent]) stopK3s(cluster, node, server);
     cluster.run(10_000);
-    expect(avoided(cluster)).toEqual([`${server} confirmed`]);
+    expect(avoided(cluster)).toEqual([`${server} confirmed`, `${holder} suspected`, `${agent} suspected`]);
   });
 });
 
@@ -119,8 +121,34 @@ describe("the switch reboots", () => {
     for (const fault of ["partition", "cut-off"] as const) injectFault(cluster, fault, agent, lateMs);
     cluster.run(2_000);
     expect(cluster.invariants.convergenceErrors()).toEqual([]);
-    expect(avoidedDuring(cluster, 20_000)).toEqual([]);
+    expect(avoidedDuring(cluster, 20_000).filter((one) => lateMs === 0 || one !== `${agent} suspected`)).toEqual([]);
     expect([moveReasons(cluster), holders(), allViolations(cluster)]).toEqual([[], before, []]);
+  });
+
+  longTest("no address moves if the server's IPv4 address returns only once the switch forwards", () => {
+    const { cluster, holder: server } = settled({ addresses: 3, addresses6: 6 });
+    const forward = rebootSwitch(cluster, FOR_LONG_MS, server);
+    cluster.run(15_000);
+    for (const node of cluster.names) if (node !== server) cluster.plug(node);
+    cluster.network.unplugged.delete(server);
+    const own = link(server, true);
+    post(cluster, server, {
+      type: "worker",
+      message: { type: "links", links: [{ ...own, addresses: own.addresses.slice(1) }] },
+    });
+    cluster.run(10_000);
+    forward();
+    cluster.plug(server);
+    cluster.run(20_000);
+    expect([moveReasons(cluster), cluster.invariants.convergenceErrors()]).toEqual([[], []]);
+  });
+
+  longTest("the server resumes its own address even if no host replies any more", () => {
+    const { cluster, holder: server, agent } = settled({ nodes: 2, gateway: false });
+    cluster.retire(agent);
+    injectFault(cluster, "unplug", server, 5_000);
+    cluster.run(8_000);
+    expect(announcer(cluster)).toBe(server);
   });
 
   longTest.each([

@@ -144,12 +144,6 @@ export class SimNetwork {
     return !this.off.has(node) && !this.unplugged.has(node) && (this.sides.get(node) ?? 0) === 0;
   }
 
-  /** Whether neither the router nor any running node can reply to the node. */
-  isAlone(node: string): boolean {
-    const hosts = this.hasGateway ? [ROUTER, ...this.nodes] : this.nodes;
-    return !hosts.some((host) => host !== node && this.forwards(host, node));
-  }
-
   /** Whether any one-way fault or private VLAN is active. */
   get isOneWay(): boolean {
     return this.mute.size + this.deaf.size + this.blocked.size > 0 || this.isolated;
