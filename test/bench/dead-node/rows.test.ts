@@ -56,6 +56,11 @@ test.each<[string, Partial<DeadNodeResult>, readonly string[]]>([
   ["return/reboot", { ...steered({}), resetMs: 10_001 }, ["resetMs is 10001, expected at most 10000"]],
   ["marked/only-server", { marks: 0 }, []],
   ["default/holder", {}, ["1 pods were marked"]],
+  [
+    "default/holder",
+    { marks: 0, failures: { ...good.failures, local: { ...until(300), lastFailedMs: 35_000 } } },
+    ["localMs is 35000, expected at most 3000"],
+  ],
 ])("%s: checks %j against the goals", (name, result, missed) => {
   const row = deadNodeRows.find((one) => one.name === `dead-node/${name}`) as DeadNodeRow;
   expect(missedLimits(row, { ...row.within, ...row.goal }, { ...good, ...result })).toEqual(missed);

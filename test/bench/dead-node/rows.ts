@@ -139,7 +139,7 @@ export function missedLimits(row: DeadNodeRow, limits: Limits, result: DeadNodeR
   const worst = (figure: (one: Failures) => number): number => Math.max(...Object.values(failures).map(figure));
   const figures: Required<Limits> = {
     clusterMs: failures.cluster.outageMs,
-    localMs: failures.local.outageMs,
+    localMs: failures.local.lastFailedMs,
     failed: worst(({ failed }) => failed),
     failedNew: worst(({ failed, failedInFlight }) => failed - failedInFlight),
     slowestMs: worst(({ slowestMs }) => slowestMs),
