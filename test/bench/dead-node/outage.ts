@@ -81,13 +81,13 @@ async function untilVictimServes(lab: Lab, { namespace, victim }: Outage<never>,
   return lab.waitFor(`the pod on ${victim} to serve a request`, served, WAIT);
 }
 
-/** Returns the time at which the Node was first seen Ready. */
-async function untilNodeReady(lab: Lab, node: string): Promise<number> {
-  const isReady = async () => {
+/** Returns the time at which the Node was first seen Ready, or NotReady if `isReady` is false. */
+export async function untilNodeReady(lab: Lab, node: string, isReady = true): Promise<number> {
+  const matches = async () => {
     const { conditions } = (await lab.get<NodeObject>(`/api/v1/nodes/${node}`)).status;
-    return conditions.some(({ type, status }) => type === "Ready" && status === "True");
+    return conditions.some(({ type, status }) => type === "Ready" && status === "True") === isReady;
   };
-  await lab.waitUntil(`${node} to be Ready`, isReady, WAIT);
+  await lab.waitUntil(`${node} to be ${isReady ? "Ready" : "NotReady"}`, matches, WAIT);
   return Date.now();
 }
 

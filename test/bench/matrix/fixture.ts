@@ -223,16 +223,16 @@ export class MatrixFixture {
     return Object.fromEntries(entries) as Record<ServiceName, Outcome>;
   }
 
-  /** Sums the failure detector verdicts in all speakers' metrics. */
-  async verdicts(): Promise<number> {
-    const metrics = await Promise.all(this.berth.lab.nodes.map(({ name }) => this.berth.speakerMetrics(name)));
-    return sum(
-      metrics.map((text) => Number(/^berth_speaker_frames_total\{what="verdicts"\} (\d+)$/m.exec(text)?.[1] ?? 0)),
-    );
-  }
-
   /** The nodes that the records name, one for each address. */
   async holders(): Promise<readonly string[]> {
     return Promise.all(this.addresses.map((address) => this.berth.holder(address, undefined, 90_000)));
   }
+}
+
+/** Sums the failure detector verdicts in all speakers' metrics. */
+export async function countVerdicts(berth: Berth): Promise<number> {
+  const metrics = await Promise.all(berth.lab.nodes.map(({ name }) => berth.speakerMetrics(name)));
+  return sum(
+    metrics.map((text) => Number(/^berth_speaker_frames_total\{what="verdicts"\} (\d+)$/m.exec(text)?.[1] ?? 0)),
+  );
 }

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { MARK_PODS } from "../../e2e/berth.ts";
 import { findWrongStatuses } from "./announced.ts";
-import { type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
+import { countVerdicts, type MatrixFixture, type Outcome, SERVICES, type ServiceName, VICTIM } from "./fixture.ts";
 import type { Observations } from "./guarantees.ts";
 import { PodWatch, reviewMarks } from "./marks.ts";
 import type { Row } from "./rows.ts";
@@ -50,7 +50,7 @@ export async function runRow(fixture: MatrixFixture, row: Row): Promise<RunResul
 
 async function measureFault(fixture: MatrixFixture, row: Row): Promise<RunResult> {
   await fixture.connect();
-  const before = await fixture.verdicts();
+  const before = await countVerdicts(fixture.berth);
   const faultMs = Date.now();
   const { undo, observations = {} } = await row.inject(fixture);
   try {
@@ -58,7 +58,7 @@ async function measureFault(fixture: MatrixFixture, row: Row): Promise<RunResult
     const holders = await fixture.holders();
     await fixture.waitForConnections(20);
     const byService = await fixture.finish(faultMs);
-    const verdicts = Math.max(0, (await fixture.verdicts()) - before);
+    const verdicts = Math.max(0, (await countVerdicts(fixture.berth)) - before);
     const wrongStatuses = await findWrongStatuses(fixture.berth, [...fixture.addresses, ...fixture.pinnedAddresses]);
     return {
       byService,

@@ -110,6 +110,11 @@ export function failuresOf({ errors }: Pick<ConnectSummary, "errors">) {
   return { cut: reset + stalled, lost };
 }
 
+/** Whether `failuresOf` counts this error as `cut`. */
+export function isCut(error = ""): boolean {
+  return failuresOf({ errors: { [error]: 1 } }).cut > 0;
+}
+
 /** One attempt of `tools connect --lines`; see test/lab/go/tools/gaps.go. */
 export interface ConnectResult {
   readonly startMs: number;
