@@ -218,6 +218,9 @@ export class Lab {
   kill(ref: ContainerRef, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     return killContainers(this.#state.cgroups.recordRoot, ref, signal);
   }
+  killAllContainers(node: string, signal: NodeJS.Signals = "SIGKILL"): void {
+    killAllContainers(this.#state.cgroups.recordRoot, this.node(node).name, signal);
+  }
 
   /** The switch's current drop rules. */
   faults(): readonly Fault[] {
@@ -294,7 +297,7 @@ export class Lab {
   /** Also kills its containers, and clears its nftables rules and conntrack entries, as a loss of power would. */
   async wipeNode(name: string): Promise<void> {
     await this.killNodePrograms(name);
-    killAllContainers(this.#state.cgroups.recordRoot, name);
+    this.killAllContainers(name);
     await runOrThrow(inNamespace(this.namespaceOf(name), ["sh", "-c", "nft flush ruleset && conntrack -F"]));
   }
   /** Restarts a node's daemons, each once its dependencies are up. */

@@ -1,6 +1,6 @@
 /** What happens to a node besides the loss of its cable. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";
+import { boot, powerOff } from "../../lab/cluster/k3s.ts";
 
 export interface NodeFault {
   readonly beforePull?: () => Promise<void>;
@@ -9,26 +9,9 @@ export interface NodeFault {
   readonly afterPlug?: () => Promise<void>;
 }
 
-/** A node that boots replies to ARP for a while before its kubelet runs. */
-const BOOT_MS = 5_000;
-/** The last two start once the API server responds, as in k3s. */
-const KUBERNETES_PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
-
-/** The node may be an agent or the only server. */
+/** The node loses power, and boots. It may be an agent or a server. */
 export function reboot({ lab }: Berth, node: string): NodeFault {
-  const serverPrograms = [lab.options.datastore, ...KUBERNETES_PROGRAMS];
-  const programs = lab.servers[0]?.name === node ? serverPrograms.map((name) => `${name}-${node}`) : [];
-  const afterPull = async () => {
-    await Promise.all([lab.wipeNode(node), ...programs.map((name) => lab.stopProgram(name, "SIGKILL"))]);
-  };
-  const afterPlug = async () => {
-    await sleep(BOOT_MS);
-    for (const name of programs.slice(0, 2)) lab.startProgram(name);
-    await lab.waitFor("the API server to be ready", () => lab.get("/version"), { timeoutMs: 60_000 });
-    for (const name of programs.slice(2)) lab.startProgram(name);
-    await lab.restartNodePrograms(node);
-  };
-  return { afterPull, afterPlug };
+  return { afterPull: () => powerOff(lab, node), afterPlug: () => boot(lab, node) };
 }
 
 /** The node's speaker releases its Lease first. Without the kubelet, it is not started again and the pods stay ready. */

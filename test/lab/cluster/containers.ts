@@ -62,10 +62,10 @@ export async function thawContainers(recordRoot: string, ref: ContainerRef): Pro
   for (const target of (await requireProcesses(recordRoot, ref)).flat()) signal(target, "SIGCONT");
 }
 
-/** Kills every container of a node, including the pods' sandboxes. */
-export function killAllContainers(recordRoot: string, node: string): void {
+/** Signals every process in a node's containers, including the pods' sandboxes. */
+export function killAllContainers(recordRoot: string, node: string, name: NodeJS.Signals): void {
   const pids = groupsBelow(join(recordRoot, labGroup, node)).flatMap((group) => membersOf(group));
-  for (const target of pids.flatMap((pid) => identify(pid) ?? [])) signal(target, "SIGKILL");
+  for (const target of pids.flatMap((pid) => identify(pid) ?? [])) signal(target, name);
 }
 
 /** Sends a signal to the first process of each of the pod's containers, or SIGKILL to all of their processes. */

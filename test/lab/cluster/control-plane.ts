@@ -9,8 +9,8 @@ const controllersOff = ["nodeipam", "ttl", "attachdetach", "persistentvolume-bin
 
 /** As in k3s. etcd's own defaults are a fifth of these. */
 const ETCD_TIMERS = ["--heartbeat-interval=500", "--election-timeout=5000"];
-/** With leader election, these programs exit when they cannot renew their Lease. */
-const RESTART_ON_EXIT = ["sh", "-c", 'while :; do "$@"; sleep 2; done', "sh"];
+/** With leader election, these programs exit when they cannot renew their Lease. They also die with the loop. */
+const RESTART_ON_EXIT = ["sh", "-c", 'while :; do setpriv --pdeathsig KILL "$@"; sleep 2; done', "sh"];
 
 function etcd(plan: LabPlan, host: LabHost, { dataDir }: ClusterPaths): string[] {
   const client = "http://127.0.0.1:2379";
