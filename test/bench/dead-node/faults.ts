@@ -1,6 +1,7 @@
 /** What happens to a node besides the loss of its cable. */
 import { type Berth, berthNamespace } from "../../e2e/berth.ts";
 import { boot, powerOff } from "../../lab/cluster/k3s.ts";
+import { signalProgram } from "../../lab/host/programs.ts";
 
 export interface NodeFault {
   readonly beforePull?: () => Promise<void>;
@@ -14,15 +15,18 @@ export function reboot({ lab }: Berth, node: string): NodeFault {
   return { afterPull: () => powerOff(lab, node), afterPlug: () => boot(lab, node) };
 }
 
-/** The node's speaker releases its Lease first. Without the kubelet, it is not started again and the pods stay ready. */
+/**
+ * The node's speaker releases its Lease first. The kubelet is frozen, so that it does not restart the speaker. If it
+ * exited instead, that alone would start steering.
+ */
 export function shutDownSpeaker(berth: Berth, node: string): NodeFault {
   const { lab } = berth;
   const beforePull = async () => {
     const pod = await berth.speakerOn(node);
-    await lab.stopProgram(`kubelet-${node}`);
+    signalProgram(`kubelet-${node}`, "SIGSTOP");
     await lab.kill({ node, namespace: berthNamespace, pod }, "SIGTERM");
     const isReleased = async () => (await berth.speakerLease(node))?.instance === "";
     await lab.waitUntil(`the Lease of ${node} to be released`, isReleased, { everyMs: 20 });
   };
-  return { beforePull, afterPlug: async () => lab.startProgram(`kubelet-${node}`) };
+  return { beforePull, afterPlug: async () => signalProgram(`kubelet-${node}`, "SIGCONT") };
 }

@@ -76,6 +76,11 @@ export function programProcess(name: string): ProcessId | undefined {
   return isAlive(process) ? process : undefined;
 }
 
+/** Does nothing if the program is not running. */
+export function signalProgram(name: string, signalName: NodeJS.Signals): void {
+  signal(readRecord(name).process, signalName);
+}
+
 /** Sends the signal, then SIGKILL after `graceMs`, and returns once the program has exited. */
 export async function stopProgram(name: string, stopSignal: NodeJS.Signals = "SIGTERM", graceMs = 5000): Promise<void> {
   const { process } = readRecord(name);
