@@ -3,8 +3,9 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `dead-node/`, `connections/`, `lan/`, `flash`, BGP and `versus/`
- * figures have their own. A soak test lasts as long as its name says, so it runs only when it is named exactly.
+ * which is started and stopped for them, except that the `dead-node/`, `incident/`, `connections/`, `lan/`, `flash`,
+ * BGP and `versus/` figures have their own. A soak test lasts as long as its name says, so it runs only when it is
+ * named exactly.
  */
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { apiServerDeathNames, measureApiServerDeath } from "./api-server-death.ts";
@@ -16,6 +17,7 @@ import { deadNodeNames, measureDeadNodeRows } from "./dead-node/measure.ts";
 import { type Figure, formatFigure, namesFor, printFigures } from "./figures.ts";
 import { inNewLab } from "./fixture.ts";
 import { FLASH, measureFlash } from "./flash/measure.ts";
+import { incidentNames, measureIncidents } from "./incident/measure.ts";
 import { lanNames, measureLan } from "./lan.ts";
 import { failoverFigures } from "./matrix/measure.ts";
 import { memoryFigures } from "./memory.ts";
@@ -50,6 +52,7 @@ const allNames: readonly string[] = [
   ...memoryScaleNames,
   ...figures.map(({ name }) => name),
   ...deadNodeNames,
+  ...incidentNames,
   ...apiServerDeathNames,
   ...connectionsNames,
   ...lanNames,
@@ -79,6 +82,7 @@ async function main(only: string): Promise<void> {
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureDeadNodeRows(chosen);
+  await measureIncidents(chosen);
   await measureApiServerDeath(chosen);
   await measureConnections(chosen);
   await measureLan(chosen);

@@ -1,6 +1,6 @@
 /**
- * Runs each row of the fault matrix once: all rows, or those named in BERTH_LAB_ROWS. It checks only the limits that
- * must hold on a loaded machine; docs/measurements.md has the real timings.
+ * Runs each row of the fault matrix once: all rows, or those whose names or prefixes are in BERTH_LAB_ROWS. It checks
+ * only the limits that must hold on a loaded machine; docs/measurements.md has the real timings.
  *
  * With BERTH_LAB_MARK_PODS=true, a run fails if Berth marks a live node's pod or a Service's last ready pod. The
  * `dead-node/` rows choose that setting themselves.
@@ -8,6 +8,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { cleanUpDeadNodeRows, runDeadNodeRow } from "../bench/dead-node/fixture.ts";
 import { deadNodeRows, formatResult, missedLimits } from "../bench/dead-node/rows.ts";
+import { namesFor } from "../bench/figures.ts";
+import { cleanUpIncidents, runIncident, setUpIncidents } from "../bench/incident/fixture.ts";
+import { formatIncident } from "../bench/incident/incident.ts";
+import { incidentRows } from "../bench/incident/rows.ts";
 import { MatrixFixture } from "../bench/matrix/fixture.ts";
 import { violatedGuarantees, worstOf } from "../bench/matrix/guarantees.ts";
 import { measureMass } from "../bench/matrix/mass.ts";
@@ -21,10 +25,16 @@ const requestedRows = process.env["BERTH_LAB_ROWS"] ?? "";
 const rowsOfThisLab = deadNodeRows.filter(
   ({ nodes, servers }) => nodes === lab.nodes.length && servers === lab.servers.length,
 );
-const allNames = [...rows.map(({ name }) => name), MASS, ...rowsOfThisLab.map(({ name }) => name)];
-const wanted = requestedRows === "" ? allNames : requestedRows.split(",");
+const incidentsOfThisLab = lab.servers.length === 1 ? incidentRows : [];
+const allNames = [...rows, { name: MASS }, ...rowsOfThisLab, ...incidentsOfThisLab].map(({ name }) => name);
+const wanted = requestedRows.split(",").flatMap((requested) => {
+  const names = namesFor(requested, allNames);
+  if (names.length === 0) throw new Error(`the matrix has no row ${requested} for this lab`);
+  return names;
+});
 const wantedDeadNode = rowsOfThisLab.filter(({ name }) => wanted.includes(name));
-const wantedOthers = wanted.filter((name) => !wantedDeadNode.some((row) => row.name === name));
+const wantedIncidents = incidentsOfThisLab.filter(({ name }) => wanted.includes(name));
+const wantedOthers = wanted.filter((name) => ![...wantedDeadNode, ...wantedIncidents].some((row) => row.name === name));
 
 const MASS_GENEROUS_MS = 6_000;
 
@@ -77,5 +87,21 @@ function describeDeadNode(): void {
   );
 }
 
+function describeIncidents(): void {
+  beforeAll(() => setUpIncidents(berth), 600_000);
+  afterAll(() => cleanUpIncidents(berth), 600_000);
+
+  test.each(wantedIncidents.map((row) => [row.name, row] as const))(
+    "%s",
+    async (name, row) => {
+      const result = await runIncident(berth, row);
+      console.log(`${name}: ${formatIncident(result)}`);
+      expect(result.missed).toEqual([]);
+    },
+    900_000,
+  );
+}
+
 if (wantedOthers.length > 0) describe("the fault matrix", describeMatrix);
 if (wantedDeadNode.length > 0) describe("a node that dies with one of two pods", describeDeadNode);
+if (wantedIncidents.length > 0) describe("everyday incidents with one server", describeIncidents);

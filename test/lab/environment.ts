@@ -1,7 +1,7 @@
 /**
  * Starts the lab that the variables BERTH_LAB_… describe, so that tests and benchmarks run in different labs:
  * - BERTH_LAB=keep uses the lab from `make lab-up`. Run jest with a --testMatch that selects `*.e2e.ts`.
- * - BERTH_LAB_ROWS=cable,split selects rows of the fault matrix.
+ * - BERTH_LAB_ROWS=cable,split selects rows of the fault matrix, by name or prefix.
  * - BERTH_LAB_NETWORK is flannel, or cilium, which first compiles for 20 minutes.
  * - BERTH_LAB_PROXY=iptables changes kube-proxy's mode. The `dead-node/` benchmarks, except `500-services`, follow this
  *   and the previous variable too.
