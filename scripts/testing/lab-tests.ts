@@ -2,10 +2,10 @@
  * Lists which end-to-end tests run when, with each one's approximate duration in seconds on two slow, busy cores. Every
  * new test must be added here. The names have these forms:
  * - `NAME`: the file test/e2e/NAME.e2e.ts.
- * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts). The rows are defined in
- *   test/bench/matrix/rows.ts and test/bench/dead-node/rows.ts.
- * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`, `kine/…`: a test that runs in a separate lab with
- *   that kube-proxy mode, pod network, Kubernetes version, control plane or datastore.
+ * - `matrix/ROW`: one row of the fault matrix (test/e2e/matrix.e2e.ts), or all rows with that prefix. The rows are
+ *   defined in test/bench/{matrix,dead-node,incident}/rows.ts.
+ * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`, `three-servers/…`, `kine/…`: a test that runs in a
+ *   separate lab with that kube-proxy mode, pod network, Kubernetes version, control plane or datastore.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
  *   every `make test`.
  */
@@ -69,7 +69,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "helm-bgp": 170,
   "helm-dead-node": 300,
   "helm-install": 460,
-  "helm-policy": 200,
+  "helm-policy": 230,
   "helm-rollback": 95,
   "helm-upgrade": 550,
   "helm-values": 65,
@@ -97,8 +97,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** Includes the time to build the image of the latest Berth release, which the test updates from. */
   update: 480,
   /** The same for the first two releases, and for those in between. */
-  "update-older": 590,
-  "update-previous": 300,
+  "update-older": 530,
+  "update-previous": 480,
   /** An update of nodes whose IPv6 addresses are /128s. */
   "update-on-link": 80,
   uplink: 120,
@@ -122,44 +122,33 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "tests/scripts/release": 160,
   monitoring: 90,
   "iptables/smoke": 90,
-  "matrix/api-cut": 80,
-  "matrix/api-down": 150,
   "matrix/api-down-twice": 120,
   "matrix/api-slow": 30,
-  "matrix/calm": 25,
-  "matrix/cpu": 45,
-  "matrix/dead-node/5m/default": 350,
   "matrix/dead-node/5m/marked": 350,
-  "matrix/dead-node/default/bgp": 170,
-  "matrix/dead-node/default/controller": 150,
   "matrix/dead-node/default/holder": 150,
-  "matrix/dead-node/default/other": 150,
   "matrix/dead-node/marked/bgp": 110,
   "matrix/dead-node/marked/controller": 50,
-  "matrix/dead-node/marked/holder": 50,
   "matrix/dead-node/marked/other": 50,
   "matrix/dead-node/return/5s": 60,
-  "matrix/dead-node/return/reboot": 160,
-  "matrix/dead-node/steered/after-shutdown": 140,
   "matrix/dead-node/steered/holder": 70,
-  "matrix/dead-node/steered/other": 70,
   "matrix/drain": 30,
   "matrix/etcd-full": 65,
   "matrix/exclude": 25,
   "matrix/foreign": 50,
   "matrix/freeze-1": 25,
-  "matrix/freeze-5": 30,
   "matrix/freeze-60": 80,
   "matrix/iface": 25,
   "matrix/iface-renamed": 25,
-  "matrix/kill": 30,
   "matrix/local-endpoint": 25,
-  "matrix/loss-20": 45,
-  "matrix/node": 30,
   "matrix/notready": 80,
-  "matrix/rollout": 40,
-  "matrix/sigterm": 30,
   "matrix/split": 40,
+  "one-server/matrix/dead-node/return/server-reboot": 160,
+  "one-server/matrix/incident/k3s": 370,
+  "one-server/matrix/incident/network": 110,
+  "one-server/matrix/incident/power": 240,
+  "one-server/matrix/incident/reboot": 440,
+  "one-server/matrix/incident/speaker": 165,
+  "three-servers/matrix/dead-node/steered/leader-of-three": 100,
 };
 
 /**
@@ -188,3 +177,32 @@ export const RELEASE_TESTS = [
   "1.37/crds",
   "1.37/smoke",
 ] as const;
+
+/** The rows of the fault matrix for the default lab that are not listed above. `make bench` still runs them. */
+export const REDUNDANT_ROWS: readonly string[] = [
+  // These wait for Kubernetes just as dead-node/default/holder does.
+  "dead-node/5m/default",
+  "dead-node/default/bgp",
+  "dead-node/default/controller",
+  "dead-node/default/other",
+  // steering-live-pods runs these, and checks the same guarantees.
+  "api-cut",
+  "api-down",
+  "cpu",
+  "freeze-5",
+  "kill",
+  "loss-20",
+  "rollout",
+  // steering injects the same faults.
+  "dead-node/steered/after-shutdown",
+  "dead-node/steered/other",
+  // The holder also loses power in dead-node/return/server-reboot.
+  "dead-node/return/reboot",
+  "node",
+  // dead-node/marked/controller and dead-node/5m/marked also disconnect the holder.
+  "dead-node/marked/holder",
+  // failover also deletes the holder's speaker.
+  "sigterm",
+  // The baseline, which has no fault.
+  "calm",
+];

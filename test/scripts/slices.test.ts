@@ -1,10 +1,11 @@
 import { globSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
+import { DEFAULT_TESTS, EXTENDED_TESTS, REDUNDANT_ROWS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
 import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
 import { allLabStages, root, unselectedFolders } from "../../scripts/testing/stages.ts";
 import { deadNodeRows } from "../bench/dead-node/rows.ts";
+import { incidentRows } from "../bench/incident/rows.ts";
 import { MASS, rows } from "../bench/matrix/rows.ts";
 import { kubernetesVersions } from "../lab/plan.ts";
 
@@ -39,7 +40,7 @@ test("consecutive numbers cycle through all slices", () => {
 });
 
 describe("the lab scenarios", () => {
-  test("each is in exactly one tier, and the tiers list nothing else", () => {
+  test("each is in exactly one tier or is redundant, and the tiers list nothing else", () => {
     const files = globSync("test/e2e/*.e2e.ts", { cwd: root }).map((file) => basename(file, ".e2e.ts"));
     const all = [
       ...files.filter((name) => !["matrix", "cilium", "compaction", "only-server"].includes(name)),
@@ -51,6 +52,9 @@ describe("the lab scenarios", () => {
       ].map((name) => `matrix/${name}`),
       "iptables/smoke",
       "one-server/only-server",
+      "one-server/matrix/dead-node/return/server-reboot",
+      ...new Set(incidentRows.map(({ name }) => `one-server/matrix/${dirname(name)}`)),
+      "three-servers/matrix/dead-node/steered/leader-of-three",
       "flannel/smoke",
       "flannel/matrix/cable",
       "flannel/matrix/dead-node/steered/holder",
@@ -58,7 +62,8 @@ describe("the lab scenarios", () => {
       ...["allocation", "compaction", "matrix/cable", "matrix/api-down"].map((name) => `kine/${name}`),
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/smoke`]),
     ];
-    const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS];
+    const redundant = REDUNDANT_ROWS.map((name) => `matrix/${name}`);
+    const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS, ...redundant];
     expect(named.filter((name) => !name.startsWith("tests/")).sort()).toEqual(all.sort());
   });
 
