@@ -160,6 +160,8 @@ export function declineAddress(context: ElectionContext): void {
   if (!isWithdrawalConfirmed(context)) return;
   const next = bestSuccessor(context);
   if (deferHandOver(context, next)) return;
+  // The API server may be gone with the interface. A write would then hang, and delay resuming when the link is back.
+  if (state.pendingRead !== undefined && context.placement.eligibility.usable.length === 0) return;
   const { exclusion } = context.placement.eligibility;
   const reason = context.view.handingOverAll ? "hand-over-shutdown" : handOverReason(exclusion);
   if (next !== undefined) handOverTo(context, next, reason);

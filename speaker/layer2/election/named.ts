@@ -22,7 +22,9 @@ export function runNamedRole(context: ElectionContext): void {
     declineAddress(context);
     return;
   }
-  if (context.view.handingOverAll && bestSuccessor(context) !== undefined) {
+  // A node that is shutting down cannot hand over without the API server, so it resumes unless a peer has the address.
+  const mustResume = !context.view.hasApi && state.pendingRead?.reason === "after-withdrawal";
+  if (context.view.handingOverAll && !mustResume && bestSuccessor(context) !== undefined) {
     declineAddress(context);
     return;
   }

@@ -143,6 +143,16 @@ describe("the switch reboots", () => {
     expect([moveReasons(cluster), cluster.invariants.convergenceErrors()]).toEqual([[], []]);
   });
 
+  longTest.each([false, true])("a holder with no InternalIP on the link resumes at once (leaving: %s)", (isLeaving) => {
+    const { cluster, holder, server } = settled({ avoidsDeadNodes: false });
+    rebootSwitch(cluster, FOR_LONG_MS, server);
+    if (isLeaving) injectFault(cluster, "sigterm", holder, FOR_LONG_MS);
+    cluster.run(2_200);
+    cluster.plug(holder);
+    cluster.run(1_000);
+    expect(announcer(cluster)).toBe(holder);
+  });
+
   longTest("the server resumes its own address even if no host replies any more", () => {
     const { cluster, holder: server, agent } = settled({ nodes: 2, gateway: false });
     cluster.retire(agent);

@@ -170,8 +170,10 @@ describe("no longer a candidate", () => {
   test("hands over without `from` when carrier is lost, and reads the record first if carrier returns earlier", () => {
     const out: TestStep = { place: place("bc", { exclusion: undefined, usable: [], unusable: "no-carrier" }) };
     const silent = next(HOLDING, out);
-    expect(summarise(next(silent, { ...out, view: { appliedGeneration: 8 } }))).toBe(
-      "silent, reads (after-withdrawal), hand-over 4 | write b@4 hand-over-not-candidate",
+    const withdrawn = { ...out, view: { appliedGeneration: 8 } };
+    expect(summarise(next(silent, withdrawn))).toBe("silent, reads (after-withdrawal) | ");
+    expect(summarise(next(silent, { ...withdrawn, input: readResponse(silent, vip(holder("a", 3))) }))).toBe(
+      "silent, hand-over 4 | write b@4 hand-over-not-candidate",
     );
     expect(summarise(next(silent, { afterMs: 20 }))).toBe("silent, reads (after-withdrawal) | ");
     expect(summarise(next(silent, { input: readResponse(silent, vip(holder("a", 3))) }))).toBe("replying | announce");
