@@ -10,10 +10,13 @@ const GET = 0x101;
 const DELETE = 0x102;
 const ATTRIBUTES_OFFSET = HEADER_BYTES + 4;
 const NLA_F_NESTED = 0x8000;
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, ID: 12, ZONE: 18 };
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, ID: 12, ZONE: 18 };
 const CTA_TUPLE = { IP: 1, PROTO: 2 };
 const CTA_IP = { 4: { SRC: 1, DST: 2 }, 6: { SRC: 3, DST: 4 } };
 const CTA_PROTO = { NUM: 1, DST_PORT: 3 };
+const CTA_PROTOINFO_TCP = 1;
+const CTA_PROTOINFO_TCP_STATE = 1;
+const TCP_CONNTRACK_TIME_WAIT = 7;
 /** Bits of the last byte of CTA_STATUS. */
 const IPS_SEEN_REPLY = 0x02;
 const IPS_DST_NAT = 0x20;
@@ -43,6 +46,7 @@ export function parseConntrackEntry(message: Uint8Array, family: Family): Conntr
   const attributes = attributesOf(message, ATTRIBUTES_OFFSET);
   const status = attributes.get(CTA.STATUS)?.[3] ?? 0;
   if ((status & IPS_DST_NAT) === 0) return undefined;
+  if (isTimeWait(attributes)) return undefined;
   const original = attributesOf(attributes.get(CTA.TUPLE_ORIG));
   const transport = attributesOf(original.get(CTA_TUPLE.PROTO));
   const protocol = PROTOCOLS[transport.get(CTA_PROTO.NUM)?.[0] ?? 0];
@@ -51,6 +55,15 @@ export function parseConntrackEntry(message: Uint8Array, family: Family): Conntr
   const translatedTo = readIp(attributesOf(attributes.get(CTA.TUPLE_REPLY)), CTA_IP[family].SRC);
   if (protocol === undefined || high === undefined || low === undefined || !address || !translatedTo) return undefined;
   return { protocol, address, port: high * 256 + low, translatedTo, hasSeenReply: (status & IPS_SEEN_REPLY) !== 0 };
+}
+
+/**
+ * A new connection from the same port replaces such an entry, and can get the same ID, which is a hash of the tuple and
+ * the entry's memory address. A deletion just then would reset it.
+ */
+function isTimeWait(attributes: Attributes): boolean {
+  const tcp = attributesOf(attributesOf(attributes.get(CTA.PROTOINFO)).get(CTA_PROTOINFO_TCP));
+  return tcp.get(CTA_PROTOINFO_TCP_STATE)?.[0] === TCP_CONNTRACK_TIME_WAIT;
 }
 
 function readIp(tuple: Attributes, type: number): string | undefined {
@@ -63,7 +76,7 @@ export function encodeConntrackDump(family: Family): Uint8Array {
 }
 
 /**
- * A request to delete the entry of a dumped message. Its ID spares a newer entry with the same tuple. The message must
+ * A request to delete the entry of a dumped message. Its ID usually spares a newer entry with the same tuple. The message must
  * have passed `parseConntrackEntry`, because a request without a tuple would delete every entry.
  */
 export function encodeConntrackDelete(message: Uint8Array, family: Family): Uint8Array {

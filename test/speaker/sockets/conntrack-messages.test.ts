@@ -26,6 +26,7 @@ test("translated entries of both families are parsed", () => {
 test.each([
   ["that was not translated", PLAIN],
   ["of the other family", UDP6],
+  ["in TIME_WAIT", Buffer.from(hex(TCP).replace("0500010003", "0500010007"), "hex")],
   ["for SCTP", Buffer.from(hex(TCP).replaceAll("0500010006", "0500010084"), "hex")],
 ])("an entry %s is ignored", (_, message) => {
   expect(parseConntrackEntry(message, 4)).toBeUndefined();
