@@ -23,7 +23,7 @@ const IPS_DST_NAT = 0x20;
 const PROTOCOLS: Readonly<Record<number, "tcp" | "udp">> = { 6: "tcp", 17: "udp" };
 const ADDRESS_FAMILY = { 4: 2, 6: 10 };
 
-/** A TCP or UDP connection whose destination was translated. */
+/** A TCP or UDP connection whose destination was translated, or that has had no reply. */
 export interface ConntrackEntry {
   readonly protocol: "tcp" | "udp";
   /** The destination that the client used. */
@@ -44,9 +44,10 @@ function attributesOf(bytes: Uint8Array | undefined, from = 0): Attributes {
 /** Returns undefined for any other kind of entry, and for one that cannot be parsed. */
 export function parseConntrackEntry(message: Uint8Array, family: Family): ConntrackEntry | undefined {
   const attributes = attributesOf(message, ATTRIBUTES_OFFSET);
-  const status = attributes.get(CTA.STATUS)?.[3] ?? 0;
-  if ((status & IPS_DST_NAT) === 0) return undefined;
-  if (isTimeWait(attributes)) return undefined;
+  const status = attributes.get(CTA.STATUS)?.[3];
+  if (status === undefined) return undefined;
+  const hasSeenReply = (status & IPS_SEEN_REPLY) !== 0;
+  if ((hasSeenReply && (status & IPS_DST_NAT) === 0) || isTimeWait(attributes)) return undefined;
   const original = attributesOf(attributes.get(CTA.TUPLE_ORIG));
   const transport = attributesOf(original.get(CTA_TUPLE.PROTO));
   const protocol = PROTOCOLS[transport.get(CTA_PROTO.NUM)?.[0] ?? 0];
@@ -54,7 +55,7 @@ export function parseConntrackEntry(message: Uint8Array, family: Family): Conntr
   const address = readIp(original, CTA_IP[family].DST);
   const translatedTo = readIp(attributesOf(attributes.get(CTA.TUPLE_REPLY)), CTA_IP[family].SRC);
   if (protocol === undefined || high === undefined || low === undefined || !address || !translatedTo) return undefined;
-  return { protocol, address, port: high * 256 + low, translatedTo, hasSeenReply: (status & IPS_SEEN_REPLY) !== 0 };
+  return { protocol, address, port: high * 256 + low, translatedTo, hasSeenReply };
 }
 
 /**

@@ -4,7 +4,7 @@ import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
 import { renderDelete } from "../rules.ts";
-import { isDoomed, rememberDeletions } from "../steering/plan.ts";
+import { matchDeletions, rememberDeletions } from "../steering/plan.ts";
 import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
 import type { RunNft } from "./kernel.ts";
 
@@ -51,7 +51,7 @@ export class SteeringTable {
     const fresh = deletions.difference(this.#deleted);
     const problem =
       (isDue ? await this.#write(script) : undefined) ??
-      (fresh.size > 0 ? await this.#deleteEntries((entry) => isDoomed(entry, fresh)) : undefined);
+      (fresh.size > 0 ? await this.#deleteEntries(matchDeletions(fresh)) : undefined);
     if (problem === undefined) this.#deleted = rememberDeletions(this.#deleted, deletions);
     return problem;
   }

@@ -153,16 +153,24 @@ const DELETED_KINDS: Readonly<Record<AvoidedNode["state"], readonly ("unanswered
   restarted: [],
 };
 
-/** The conntrack entries to delete, as keys for `isDoomed`. */
+/** In a deletion key, separates the port from the IPs of its live pods. */
+const UNLESS_TO = " unanswered unless to ";
+
+/**
+ * The conntrack entries to delete, as keys for `matchDeletions`. While a port has a ready pod on an avoided node, that
+ * includes every unanswered entry that leads to no live pod. After a power cut, such entries lead to the old IPs of the
+ * other nodes' pods or predate kube-proxy's rules, and each blocks a client's source port for two minutes.
+ */
 export function planDeletions(ports: readonly AffectedPort[], deadNodes: AvoidedNodes): ReadonlySet<string> {
-  return new Set(
-    ports.flatMap((port) =>
-      port.dead.flatMap(({ ip, node }) => {
-        const kinds = DELETED_KINDS[deadNodes.get(node)?.state ?? "restarted"];
-        return kinds.map((kind) => `${portKey(port)} ${ip} ${kind}`);
-      }),
+  const toDeadPods = ports.flatMap((port) =>
+    port.dead.flatMap(({ ip, node }) =>
+      DELETED_KINDS[deadNodes.get(node)?.state ?? "restarted"].map((kind) => `${portKey(port)} ${ip} ${kind}`),
     ),
   );
+  const stale = ports
+    .filter(({ dead }) => dead.some(({ isReady }) => isReady))
+    .map((port) => `${portKey(port)}${UNLESS_TO}${port.live.map(({ ip }) => ip).join()}`);
+  return new Set([...toDeadPods, ...stale]);
 }
 
 /**
@@ -173,8 +181,13 @@ export function rememberDeletions(done: ReadonlySet<string>, planned: ReadonlySe
   return planned.union(new Set(done.values().filter((key) => planned.has(key.replace(/open$/, "udp")))));
 }
 
-export function isDoomed(entry: ConntrackEntry, deletions: ReadonlySet<string>): boolean {
-  const answeredKind = entry.protocol === "tcp" ? "open" : "udp";
-  const kind = entry.hasSeenReply ? answeredKind : "unanswered";
-  return deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);
+export function matchDeletions(deletions: ReadonlySet<string>): (entry: ConntrackEntry) => boolean {
+  const liveIps = new Map(
+    [...deletions].map((key) => key.split(UNLESS_TO)).map(([port, ips]) => [port, ips?.split(",")]),
+  );
+  return (entry) => {
+    const isListed = (kind: string) => deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);
+    if (entry.hasSeenReply) return isListed(entry.protocol === "tcp" ? "open" : "udp");
+    return isListed("unanswered") || liveIps.get(portKey(entry))?.includes(entry.translatedTo) === false;
+  };
 }

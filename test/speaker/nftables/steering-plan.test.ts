@@ -2,7 +2,7 @@ import { describe, expect, test } from "@jest/globals";
 import { parseSliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import {
   findAffectedPorts,
-  isDoomed,
+  matchDeletions,
   planDeletions,
   planRuleLifetimes,
 } from "../../../speaker/nftables/steering/plan.ts";
@@ -154,6 +154,15 @@ test.each([
   ["a UDP entry", { protocol: "udp" }, true, true],
   ["an open connection", {}, false, true],
   ["an entry to a live pod", { translatedTo: "10.1.0.1", hasSeenReply: false }, false, false],
+  [
+    "an unanswered entry to a pod that is no longer listed",
+    { translatedTo: "10.1.0.9", hasSeenReply: false },
+    true,
+    true,
+  ],
+  ["an open connection to such a pod", { translatedTo: "10.1.0.9" }, false, false],
+  ["an entry that predates kube-proxy's rules", { translatedTo: VIP, hasSeenReply: false }, true, true],
+  ["an unanswered entry for another port", { port: 81, hasSeenReply: false }, false, false],
   ["an entry for another port", { port: 81 }, false, false],
   ["an entry for another address", { address: "10.96.0.1" }, false, false],
 ] as const)("%s (%j) is deleted at once: %s, and once confirmed: %s", (_, parts, atOnce, onceConfirmed) => {
@@ -166,6 +175,6 @@ test.each([
     hasSeenReply: true,
     ...parts,
   } as const;
-  const isDeleted = (isConfirmed: boolean) => isDoomed(entry, planDeletions(ports, deadNodes(isConfirmed)));
+  const isDeleted = (isConfirmed: boolean) => matchDeletions(planDeletions(ports, deadNodes(isConfirmed)))(entry);
   expect([isDeleted(false), isDeleted(true)]).toEqual([atOnce, onceConfirmed]);
 });
