@@ -15,7 +15,7 @@
 import type { SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { readSteeringReport } from "../../../lib/model/steering.ts";
 import { type AvoidedNode, type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
-import { hasMissedRenewal, isWatchOutage } from "../../lease/peer-leases.ts";
+import { hasMissedRenewal, isWatchOutage, type PeersState, WATCH_LAG_MAX_MS } from "../../lease/peer-leases.ts";
 import type { OwnLease } from "../../lifecycle/shutdown.ts";
 import { pathKey } from "./path.ts";
 import type { Peers } from "./peers.ts";
@@ -123,13 +123,22 @@ function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: numbe
   const isGone = view.verdicts.values().some((verdict) => verdict.node === node && verdict.kind === "gone");
   if (peer?.present === false || (!isGone && now < dead.sinceMs + SHORT_OUTAGE_MS)) return undefined;
   const hasRenewed = peer !== undefined && peer.lease.renewTime !== dead.renewTime;
-  if (hasRenewed && peer.lease.instance === dead.instance) return undefined;
+  if (hasRenewed && peer.lease.instance === dead.instance)
+    return isCatchingUp(view.peerLeases, dead, now) ? { ...dead, renewTime: peer.lease.renewTime } : undefined;
   if (dead.restartedMs !== undefined) return now < dead.restartedMs + PROXY_LAG_MS ? dead : undefined;
   if (hasRenewed || (!isGone && dead.hasReplied === true && isReadyWithoutSpeaker(view, node, now)))
     return { ...dead, state: "restarted", restartedMs: now };
   if (isGone && dead.hasReplied === true) return { ...dead, state: "dead", hasReplied: false };
   // A confirmation lapses with the verdict, since the node may be serving again long before it renews its Lease.
   return dead.state === "confirmed" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
+}
+
+/**
+ * Whether the Lease watch is only just recovering from an API outage. A renewal that it delivers then may be old: the
+ * only server goes on renewing while it is cut off, and may have rebooted since.
+ */
+function isCatchingUp({ selfSeenMs, countFromMs }: PeersState, dead: DeadNode, now: number): boolean {
+  return selfSeenMs === undefined || (countFromMs > dead.sinceMs && now < countFromMs + WATCH_LAG_MAX_MS);
 }
 
 /** If Ready dates from before the node died, the node controller corrects it while the node is still "restarted". */

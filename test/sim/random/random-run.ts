@@ -54,7 +54,8 @@ export function randomRun(options: RunOptions): RunReport {
     violations.push(`${cluster.api.vips.size} of ${addresses} VirtualIPs are left`);
   // A healthy cluster moves nothing. In particular, a node that returned does not reclaim its addresses.
   const moves = cluster.moves.length;
-  events += cluster.run(12_000);
+  // After an API outage, a dead node also needs two renewals to count as alive.
+  events += cluster.run(1_200 * cluster.leaseSeconds);
   if (cluster.moves.length !== moves) violations.push(`${cluster.moves.length - moves} moves after convergence`);
   if (options.avoidsDeadNodes === true) violations.push(...checkAvoidedNodes(cluster));
   const digest = cluster.transcript?.digest ?? "";

@@ -213,3 +213,16 @@ longTest.each([
   cluster.run(63_000);
   expect(avoided(cluster)).toEqual([`${server} confirmed`]);
 });
+
+longTest("renewals that the only server stored before it rebooted do not show that it is back", () => {
+  const { cluster, holder, agent, server } = settled();
+  for (const node of [holder, agent]) cluster.setApiReachable(node, false);
+  cluster.unplug(server);
+  cluster.run(4_000);
+  cluster.kill(server);
+  cluster.run(10_000);
+  cluster.plug(server);
+  for (const node of [holder, agent]) cluster.setApiReachable(node, true);
+  cluster.run(8_000);
+  expect(avoided(cluster)).toEqual([`${server} dead`]);
+});
