@@ -46,6 +46,8 @@ export function applyInputs(before: SpeakerState, inputs: readonly SpeakerInput[
   storeWatchedObjects(batch, before, inputs);
   if (batch.state.linksLoaded && ownInternalIps(batch.state).join() !== ownInternalIps(before).join())
     onLinks(batch, batch.state.links, now);
+  // A restore of etcd while this node was cut off may no longer show in any resourceVersion.
+  if (batch.state.clusterLink.isUp && !before.clusterLink.isUp) requestRelist(batch, now);
   updateKernelAddresses(batch, before);
   // Run the timer that checks peers' Leases if it is due. A Lease update in this batch may have postponed the timer,
   // but it must still fire if it was already due.
@@ -156,8 +158,8 @@ function onLease(batch: Batch, input: PeersInput, now: number): void {
 }
 
 /**
- * Requests a relist because the Lease watch has stopped delivering events. This node notices that when its own renewals
- * no longer arrive. The other watches cannot be checked in this way, so they are occasionally relisted as well.
+ * Requests a relist, usually because this node's own renewals no longer arrive through the Lease watch. The other
+ * watches cannot be checked in this way, so they are occasionally relisted as well.
  */
 function requestRelist(batch: Batch, now: number): void {
   const all = now - batch.state.lastFullRelistMs >= FULL_RELIST_INTERVAL_MS;

@@ -226,3 +226,16 @@ longTest("renewals that the only server stored before it rebooted do not show th
   cluster.run(8_000);
   expect(avoided(cluster)).toEqual([`${server} dead`]);
 });
+
+longTest("a node that was cut off while etcd was restored learns that it is the holder again", () => {
+  const { cluster, holder, server } = settled();
+  const backup = cluster.api.revision;
+  injectFault(cluster, "dead-port", holder, 1_000);
+  cluster.run(3_000);
+  const forward = rebootSwitch(cluster, 100_000, server);
+  cluster.api.rollBack(backup, true);
+  cluster.run(100_000);
+  forward();
+  cluster.run(13_000);
+  expect([announcer(cluster), cluster.invariants.convergenceErrors()]).toEqual([holder, []]);
+});
