@@ -31,7 +31,7 @@ export class Incident {
   /** Runs after the row, once all nodes are running again. */
   readonly undo = new AsyncDisposableStack();
   readonly #requestClients: Clients;
-  readonly #flowClients: Clients;
+  readonly #flowClients: Readonly<Record<"stream" | "udp", Clients>>;
   readonly #figures: Record<string, number> = {};
   readonly #missed: string[] = [];
   #requests: readonly ConnectClient[] = [];
@@ -43,7 +43,7 @@ export class Incident {
     this.lab = berth.lab;
     this.addresses = addresses;
     this.#requestClients = new Clients(berth.lab);
-    this.#flowClients = new Clients(berth.lab, STALL_TIMEOUT_MS);
+    this.#flowClients = { stream: new Clients(berth.lab, STALL_TIMEOUT_MS), udp: new Clients(berth.lab) };
   }
 
   async startRequests(): Promise<void> {
@@ -87,14 +87,18 @@ export class Incident {
   async expectNoReset(nodes: readonly string[], fault: () => Promise<void>): Promise<void> {
     const cluster = this.addresses.slice(0, 2);
     const open = (mode: "stream" | "udp") =>
-      Promise.all(nodes.flatMap((node) => cluster.map((to) => this.#flowClients.connectToPodOn(node, to, mode))));
+      Promise.all(nodes.flatMap((node) => cluster.map((to) => this.#flowClients[mode].connectToPodOn(node, to, mode))));
     const [streams, flows] = await Promise.all([open("stream"), open("udp")]);
     await fault();
     await Promise.all(streams.map((stream) => stream.untilOk(3, STALL_TIMEOUT_MS)));
-    await this.#flowClients.kill();
     const countPods = ({ results }: ConnectClient) => new Set(results.flatMap(({ pod }) => pod ?? [])).size;
     this.expectAtMost("reset", streams.filter(({ results }) => results.some(({ ok }) => !ok)).length, 0);
     this.expectAtMost("udpMoved", flows.filter((flow) => countPods(flow) > 1).length, 0);
+  }
+
+  /** Call this before a pod becomes unready, because kube-proxy itself then moves its UDP flows. */
+  stopUdpFlows(): Promise<void> {
+    return this.#flowClients.udp.kill();
   }
 
   /** The epoch also shows an address that has moved and returned. */
@@ -123,7 +127,7 @@ export class Incident {
   }
 
   async killClients(): Promise<void> {
-    await Promise.all([this.#requestClients.kill(), this.#flowClients.kill()]);
+    await Promise.all([this.#requestClients.kill(), this.#flowClients.stream.kill(), this.stopUdpFlows()]);
   }
 }
 

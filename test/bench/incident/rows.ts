@@ -124,20 +124,20 @@ async function stopK3sOnHolder(incident: Incident): Promise<void> {
   incident.expectAtMost("failedNew", failed.length - cut.length, 0);
 }
 
-/** kube-proxy itself moves the UDP flows of a NotReady node's pod. */
 async function stopKubelet(incident: Incident): Promise<void> {
-  await incident.expectNoReset([SERVER, AGENT], async () => {
-    await incident.lab.stopProgram(`kubelet-${HOLDER}`);
-    await untilNodeReady(incident.lab, HOLDER, false);
-    await sleep(MOVE_MS);
-  });
-  await incident.expectNoFailure();
-  await incident.expectNoMove();
+  await incident.lab.stopProgram(`kubelet-${HOLDER}`);
+  await sleep(REACTION_MS);
+  await incident.stopUdpFlows();
+  await untilNodeReady(incident.lab, HOLDER, false);
+  await sleep(MOVE_MS);
 }
 
-async function restartK3s({ berth, lab }: Incident, node: string, downMs: number): Promise<void> {
+async function restartK3s(incident: Incident, node: string, downMs: number): Promise<void> {
+  const { berth, lab } = incident;
   await stopK3s(lab, node);
   await sleep(downMs);
+  // A kubelet that starts reports its pods as unready for a moment.
+  await incident.stopUdpFlows();
   await startK3s(lab, node);
   await berth.untilLeasesRenewed(Date.now() + REACTION_MS);
 }
@@ -247,7 +247,7 @@ const rows: readonly IncidentRow[] = [
   { name: "network/floating-addresses", holder: HOLDER, run: unnoticed(removeFloatingAddresses) },
   { name: "network/switch-reboot", holder: HOLDER, ipv6Holder: SERVER, interruptsApi: true, run: rebootSwitch },
   { name: "k3s/holder", holder: HOLDER, run: stopK3sOnHolder },
-  { name: "k3s/only-kubelet", holder: HOLDER, run: stopKubelet },
+  { name: "k3s/only-kubelet", holder: HOLDER, run: unnoticed(stopKubelet) },
   { name: "k3s/restart", holder: HOLDER, run: unnoticed((incident) => restartK3s(incident, HOLDER, 20_000)) },
   {
     name: "k3s/only-server",
