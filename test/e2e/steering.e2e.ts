@@ -4,8 +4,9 @@ import { afterEach, beforeAll, expect, test } from "@jest/globals";
 import { shutDownSpeaker } from "../bench/dead-node/faults.ts";
 import { SHORT_OUTAGE_MS } from "../bench/dead-node/outage.ts";
 import { type Failures, resumedAfterMs } from "../bench/dead-node/requests.ts";
+import { isCut } from "../lab/network/spawned.ts";
 import { nodesWithRules, setAvoidDeadNodes, steeringReport, untilRulesAreGone } from "./avoid-dead-nodes.ts";
-import { berthNamespace, optionalManifestPath } from "./berth.ts";
+import { berthNamespace, optionalManifestPath, target } from "./berth.ts";
 import { useTenant } from "./fixture.ts";
 import { untilNodeWatchesResume } from "./node-watches.ts";
 import { SteeringFixture } from "./steering-fixture.ts";
@@ -79,7 +80,9 @@ test("a node that dies right after its speaker has shut down is avoided too", as
 });
 
 test("the holder's next speaker goes on steering, although the dead node has never replied to it", async () => {
-  await steering.pull("n3");
+  const throughout = steering.addresses.map((address) => steering.clients.connect("c1", target(address)));
+  await Promise.all(throughout.map((client) => client.untilOk(75)));
+  const fault = await steering.pull("n3");
   const steersAroundN3 = async () => (await steeringReport(berth, "n2"))?.deadNodes[0]?.node === "n3";
   await lab.waitUntil("n2 to steer around n3", steersAroundN3);
   const first = (await berth.speakerLease("n2"))?.instance;
@@ -91,6 +94,15 @@ test("the holder's next speaker goes on steering, although the dead node has nev
   const finishRequests = await steering.sendRequests();
   for (const { failed } of await finishRequests({ beforeMs: 0, afterMs: 0, returnMs: Date.now() }))
     expect(failed).toBe(0);
+  await steering.clients.stop(throughout);
+  for (const { results } of throughout) {
+    const errors = results.flatMap(({ error, startMs }) => (startMs >= fault.afterMs && error) || []);
+    // A move cuts the connections that are open at that moment, but none may fail to open.
+    expect(errors.filter((error) => !isCut(error))).toEqual([]);
+    // The pod sees the address of the node that forwarded a request.
+    const hasMoved = new Set(results.flatMap(({ node, seenClient }) => (node === "n1" ? seenClient : []))).size > 1;
+    expect(errors.length).toBeLessThan(hasMoved ? 10 : 1);
+  }
 });
 
 test("without the permission, the speakers announce as usual and doctor says why they do not steer", async () => {
