@@ -90,7 +90,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   release: 270,
   /** Pools that overlap addresses which the cluster or its network uses. */
   "safe-pools": 90,
-  steering: 280,
+  steering: 310,
   "steering-live-pods": 560,
   ui: 90,
   uninstall: 190,
@@ -142,13 +142,13 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "matrix/local-endpoint": 25,
   "matrix/notready": 80,
   "matrix/split": 40,
-  "one-server/matrix/dead-node/return/server-reboot": 160,
-  "one-server/matrix/incident/k3s": 370,
-  "one-server/matrix/incident/network": 110,
-  "one-server/matrix/incident/power": 240,
-  "one-server/matrix/incident/reboot": 440,
-  "one-server/matrix/incident/speaker": 165,
-  "three-servers/matrix/dead-node/steered/leader-of-three": 100,
+  "one-server/matrix/dead-node/return/server-reboot": 130,
+  "one-server/matrix/incident/k3s": 375,
+  "one-server/matrix/incident/network": 120,
+  "one-server/matrix/incident/power": 220,
+  "one-server/matrix/incident/reboot": 450,
+  "one-server/matrix/incident/speaker": 145,
+  "three-servers/matrix/dead-node/steered/leader-of-three": 110,
 };
 
 /**

@@ -1,6 +1,6 @@
 /** A dual-stack Service and one with policy Local, a pod on every node, and Berth with the recommended settings. */
 import { recommendedManifestPath } from "../../../scripts/deploy/manifest.ts";
-import { setAvoidDeadNodes, untilAvoidDeadNodesIs, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
+import { untilAvoidDeadNodesIs, untilRulesAreGone } from "../../e2e/avoid-dead-nodes.ts";
 import { type Berth, target } from "../../e2e/berth.ts";
 import { manualPool, namespace, service } from "../../e2e/manifests.ts";
 import { moveAndConfirm } from "../../e2e/move.ts";
@@ -20,11 +20,10 @@ export async function setUpIncidents(berth: Berth): Promise<void> {
   );
 }
 
+/** Leaves avoidDeadNodes on, to save a rollout. The next `berth.install()` turns it off. */
 export async function cleanUpIncidents(berth: Berth): Promise<void> {
   await berth.deleteNamespaceAndWait(NAMESPACE);
   await berth.kubectl("delete", "ippool", NAMESPACE);
-  await berth.install();
-  await setAvoidDeadNodes(berth, false);
 }
 
 /** Returns the addresses once their holders announce them, and send requests to every pod. */
