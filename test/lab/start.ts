@@ -40,6 +40,7 @@ import {
   runDir,
 } from "./paths.ts";
 import { type LabNode, type LabOptions, planLab } from "./plan.ts";
+import { missingForLab } from "./prerequisites.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
 import { cniPlugins, ensurePackages } from "./toolchain/packages.ts";
 import { kineProgram, type LogProgress, prepareToolchain, type Toolchain } from "./toolchain/toolchain.ts";
@@ -245,8 +246,8 @@ interface StartOptions extends LabOptions {
 export function startState(options: StartOptions): Promise<LabState> {
   const { keep, log, ...labOptions } = options;
   const plan = planLab(labOptions);
-  if (process.getuid?.() !== 0)
-    throw new BerthError("os", "the lab needs root: it creates network namespaces and mounts");
+  const missing = missingForLab();
+  if (missing !== undefined) throw new BerthError("os", `the lab needs ${missing}`);
   return withLock(async () => {
     refuseWhenUp(readState());
     reportBridgeNetfilter(log);
