@@ -13,22 +13,12 @@
  * - BERTH_LAB_NFTABLES=true turns on keepConnections and answerPing, and BERTH_LAB_MARK_PODS=true markPodsNotReady.
  * - BERTH_BENCH_RUNS sets how often a benchmark runs.
  */
-import { BerthError } from "../../lib/runtime/errors.ts";
 import { prepareCilium, startCilium } from "./addons/cilium.ts";
 import { flannelProgram, startFlannel } from "./addons/flannel.ts";
+import { envChoice } from "./host/env-choice.ts";
 import type { Lab, StartLabOptions } from "./lab.ts";
 import { datastores, kubernetesVersions } from "./plan.ts";
 import { type SharedLab, withLab } from "./shared.ts";
-
-/** Returns an environment variable that must be one of `values`, or undefined if it is unset. */
-function envChoice<T extends string>(name: string, values: readonly T[]): T | undefined {
-  const wanted = process.env[name];
-  if (wanted === undefined) return undefined;
-  const found = values.find((value) => value === wanted);
-  if (found === undefined)
-    throw new BerthError("bad-flag", `invalid ${name} "${wanted}". Expected one of: ${values.join(", ")}`);
-  return found;
-}
 
 /** Builds the pod network that BERTH_LAB_NETWORK names, and returns the function that starts it. */
 async function preparePodNetwork(): Promise<((lab: Lab) => Promise<void>) | undefined> {
