@@ -10,6 +10,8 @@
  * - BERTH_LAB_DATASTORE=kine uses kine on SQLite, as k3s does, also for `make lab-up`. It first compiles for three
  *   minutes, and does not work with three servers. `compaction` needs it, and the row `etcd-full` needs etcd.
  * - BERTH_LAB_KUBERNETES is 1.31, 1.36 or 1.37.
+ * - BERTH_LAB_FRR takes FRR from a Debian release: bookworm (8.4), trixie (10.3) or sid. It also applies to the tests
+ *   in test/speaker/network, and needs a Debian mirror in the machine's apt sources.
  * - BERTH_LAB_NFTABLES=true turns on keepConnections and answerPing, and BERTH_LAB_MARK_PODS=true markPodsNotReady.
  * - BERTH_BENCH_RUNS sets how often a benchmark runs.
  */

@@ -1,6 +1,8 @@
 /** Debian's FRR, BIRD, GoBGP and OpenBGPD as BGP routers in a network namespace. They need root, but not the lab. */
+import { envChoice } from "../host/env-choice.ts";
 import { inNamespace, runOrThrow } from "../host/run.ts";
 import { Spawned } from "../network/spawned.ts";
+import { releasePackages } from "../toolchain/debian-release.ts";
 import { unpackedPackages } from "../toolchain/packages.ts";
 import { bird } from "./routers/bird.ts";
 import { frr } from "./routers/frr.ts";
@@ -13,6 +15,10 @@ export type RouterKind = (typeof ROUTER_KINDS)[number];
 /** The routers that have BFD, and forward by ECMP. */
 export type ForwardingRouterKind = "frr" | "bird";
 
+/** The Debian releases with FRR 8.4, 10.3 and the newest version. */
+export const FRR_RELEASES = ["bookworm", "trixie", "sid"] as const;
+export type FrrRelease = (typeof FRR_RELEASES)[number];
+
 const PACKAGES = ["frr", "bird2", "gobgpd", "openbgpd"];
 const DRIVERS = { frr, bird, gobgp, openbgpd } as const;
 
@@ -23,8 +29,19 @@ export function routerConfig(kind: RouterKind, peering: RouterPeering): string {
   return DRIVERS[kind].config(peering, peering[kind] ?? []);
 }
 
+/** Downloads a router once, and returns the root of its files. Without a release, it is the machine's own version. */
+export function routerPrograms(
+  kind: RouterKind,
+  frrRelease = envChoice("BERTH_LAB_FRR", FRR_RELEASES),
+): Promise<string> {
+  if (kind === "frr" && frrRelease !== undefined) return releasePackages(frrRelease, ["frr"]);
+  return unpackedPackages("routers", PACKAGES);
+}
+
 interface RouterOptions {
   readonly kind: RouterKind;
+  /** Overrides BERTH_LAB_FRR. */
+  readonly frrRelease?: FrrRelease | undefined;
   /** The name of an existing network namespace. */
   readonly namespace: string;
   /** The text of the router's configuration file. */
@@ -45,7 +62,7 @@ export class Router {
   /** Resolves once the router has loaded its configuration. Throws BerthError "os" if it rejects it. */
   static async start(options: RouterOptions): Promise<Router> {
     const { kind, namespace, config, spawn = (argv) => new Spawned(inNamespace(namespace, argv)) } = options;
-    const installation = new Installation(await unpackedPackages("routers", PACKAGES), namespace, spawn);
+    const installation = new Installation(await routerPrograms(kind, options.frrRelease), namespace, spawn);
     try {
       await DRIVERS[kind].start(installation, config);
     } catch (thrown) {

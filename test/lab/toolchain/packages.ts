@@ -69,7 +69,7 @@ export async function cniPlugins(log: LogProgress): Promise<string> {
   return directory;
 }
 
-function pathsIn(tree: string, pattern: string): string[] {
+export function pathsIn(tree: string, pattern: string): string[] {
   return globSync(pattern, { cwd: tree }).map((path) => join(tree, path));
 }
 
@@ -119,7 +119,7 @@ function writeLaunchers(tree: string): void {
 }
 
 /** An apt-get command with its own package lists, and without the hooks that would update the machine's catalogues. */
-function privateApt(directory: string): string[] {
+export function privateApt(directory: string): string[] {
   for (const part of ["lists/partial", "archives/partial"]) mkdirSync(join(directory, part), { recursive: true });
   const settings = [
     "#clear APT::Update;",

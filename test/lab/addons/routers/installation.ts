@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { inNamespace, runOrThrow, waitUntil } from "../../host/run.ts";
 import type { Spawned } from "../../network/spawned.ts";
+import { loaderCommand } from "../../toolchain/debian-release.ts";
 import { libraryPath } from "../../toolchain/packages.ts";
 
 /** Sorted next hops by prefix. A host route has no prefix length. */
@@ -72,7 +73,7 @@ export class Installation {
       .split(delimiter)
       .flatMap((directory) => [directory, join(directory, "frr")]);
     const file = existsSync(join(this.#tree, path)) ? join(this.#tree, path) : join(this.#tree, "usr", path);
-    return ["env", `LD_LIBRARY_PATH=${libraries.join(delimiter)}`, file, ...args];
+    return [...loaderCommand(this.#tree, libraries), file, ...args];
   }
 
   /** Runs a command line in a private mount namespace, after a script in which $0 is the router's directory. */
