@@ -1,5 +1,5 @@
 /** Builds Berth's own part of the image: the bundled programs, and the native packages next to them. */
-import { existsSync, globSync } from "node:fs";
+import { chmodSync, existsSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Metafile } from "esbuild";
 import { bundleOptions } from "./bundle.ts";
@@ -48,6 +48,8 @@ export async function installApp(platform: Platform, version?: string): Promise<
   const app = join(rootFs, appDirectory);
   const native = Object.keys(nativePackages(platform));
   const result = await build(bundleOptions(checkedEntryPoints(), app, native, version));
+  // esbuild applies the umask, but the programs do not run as the owner of their files.
+  for (const bundle of Object.keys(result.metafile.outputs)) chmodSync(join(root, bundle), 0o644);
   const bundled = installLicences(result.metafile, rootFs);
   for (const { source, path } of nativeFiles(platform)) {
     // The last argument selects the file mode: 0755 for "program", 0644 for "data".

@@ -120,10 +120,10 @@ function dockerManifest(images: readonly Image[], name: string): object {
   return image === undefined ? [] : [{ Config: path(image.config), RepoTags: [name], Layers: image.layers.map(path) }];
 }
 
-/** Runs GNU tar with a fixed order, owner and time, so that the output is reproducible. */
+/** Runs GNU tar with a fixed order, owner, time and modes, so that the output is reproducible. */
 export function createTar(directory: string, entries: readonly string[]): Buffer {
   const fixed = ["--format=ustar", "--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner"];
-  const args = ["--create", ...fixed, "--directory", directory, ...entries];
+  const args = ["--create", ...fixed, "--mode=u=rwX,go=rX", "--directory", directory, ...entries];
   return execFileSync("tar", args, { maxBuffer: 1024 ** 3 });
 }
 
