@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { globSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { root } from "./names.ts";
-import { run } from "./tools.ts";
+import { aptErrors, findOnPath, run, updatePackageLists } from "./tools.ts";
 
 /** Downloads are repeated when this changes. */
 export function hashLockFile(): string {
@@ -17,6 +17,7 @@ export function hashLockFile(): string {
  * version. apt-get uses a private state directory, so this needs no root and adds no architecture to this machine.
  */
 export function unpackPackages(architecture: string, packages: readonly string[], sysroot: string): string {
+  if (findOnPath("apt-get") === undefined) throw new Error("this machine has no apt-get");
   const apt = join(dirname(sysroot), "apt");
   for (const part of ["state/lists/partial", "cache/archives/partial"]) mkdirSync(join(apt, part), { recursive: true });
   writeFileSync(join(apt, "status"), "");
@@ -30,18 +31,13 @@ export function unpackPackages(architecture: string, packages: readonly string[]
     "Dir::State::status": join(apt, "status"),
   };
   const options = Object.entries(settings).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
+  updatePackageLists(options);
   try {
-    run(["apt-get", ...options, "-q", "update"]);
-    const install = ["install", "-q", "-y", "--no-install-recommends", "--download-only"];
-    run(["apt-get", ...options, ...install, ...packages]);
-  } catch (error) {
-    const advice = `apt-get found no packages for ${architecture}. Add a source that provides them to /etc/apt/sources.list.d`;
-    throw new Error(
-      `${advice} (Ubuntu hosts them in a separate repository), or build on a machine with that architecture.`,
-      {
-        cause: error,
-      },
-    );
+    run(["apt-get", ...options, "install", "-q", "-y", "--no-install-recommends", "--download-only", ...packages]);
+  } catch (cause) {
+    const problem = `apt-get cannot download ${packages.join(" ")} for ${architecture} (${aptErrors(cause)})`;
+    const remedy = "Check the sources in /etc/apt. Ubuntu has a separate one for arm64";
+    throw new Error(`${problem}. ${remedy}`, { cause });
   }
   createMergedUsr(sysroot);
   const archives = globSync(join(apt, "cache/archives/*.deb")).sort();

@@ -4,6 +4,7 @@
  */
 import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { parseLdd } from "./base.ts";
 import { hashLockFile, unpackPackages } from "./debian.ts";
 import { installFile } from "./files.ts";
@@ -18,7 +19,7 @@ const directoryOf = ({ directory }: Platform): string => join(directory, "nft");
 
 /**
  * Call it after `installBase`. On a machine that cannot download Debian packages, the image for its own platform is
- * built without nft, since only two optional features need it.
+ * built without nft, since only optional features need it.
  */
 export function installNft(platform: Platform): void {
   const { rootFs, triplet, loader } = platform;
@@ -27,9 +28,8 @@ export function installNft(platform: Platform): void {
     fetchNft(platform, sysroot);
   } catch (error) {
     if (!platform.native) throw error;
-    console.log(
-      "Could not download the package nftables with apt-get. keepConnections and answerPing will not work with this image.",
-    );
+    const effect = "avoidDeadNodes, keepConnections and answerPing will not work with this image";
+    console.log(`${effect}, because it lacks nft: ${BerthError.from(error).message}`);
     return;
   }
   const program = join(sysroot, "usr/sbin/nft");

@@ -23,6 +23,20 @@ export function findOnPath(...names: readonly string[]): string | undefined {
   return names.flatMap((name) => directories.map((directory) => join(directory, name))).find(existsSync);
 }
 
+/** The errors of a failed apt-get on one line, without its long command line. */
+export function aptErrors(thrown: unknown): string {
+  return String(thrown).match(/(?<=^E: ).*/gm)?.join(" ") ?? "it gave no reason";
+}
+
+/** `apt-get update` fails if any source does, although the others may have all the packages that are needed. */
+export function updatePackageLists(options: readonly string[] = []): void {
+  try {
+    run(["apt-get", ...options, "-q", "update"]);
+  } catch (thrown) {
+    console.error(`warning: continuing although apt-get update failed: ${aptErrors(thrown)}`);
+  }
+}
+
 /** Finds QEMU for the platform. The binary has one of two names, depending on the package version. */
 const findQemu = ({ triplet }: Platform): string | undefined => {
   // A GNU target triplet, such as aarch64-linux-gnu, starts with the processor.
@@ -80,7 +94,7 @@ export function ensureTools(platforms: readonly Platform[]): string | undefined 
   }
   console.log(`Installing Debian packages: ${names}`);
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-  run(["apt-get", "update", "-q"], { env });
+  updatePackageLists();
   run(["apt-get", "install", "-q", "-y", "--no-install-recommends", ...missing], { env });
   return undefined;
 }

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { BerthError } from "../../../lib/runtime/errors.ts";
-import { findProgram, runOrThrow, searchPath, shellQuote, writeScript } from "../host/run.ts";
+import { findProgram, run, runOrThrow, searchPath, shellQuote, writeScript } from "../host/run.ts";
 import { cacheDir, launchersDir } from "../paths.ts";
 import { cachedDirectory } from "./cache.ts";
 import type { LogProgress } from "./toolchain.ts";
@@ -141,7 +141,8 @@ async function unpack(packages: readonly string[], tree: string, scratch: string
   if (findProgram("apt-get") === undefined) throw new BerthError("os", "this machine has no apt-get");
   const apt = privateApt(scratch);
   const options = { cwd: scratch, timeoutMs: 600_000 };
-  await runOrThrow([...apt, "update"], options);
+  // This fails if any source is broken. The next command shows whether the others have the packages.
+  await run([...apt, "update"], options);
   const plan = await runOrThrow([...apt, "install", "--simulate", "--no-install-recommends", ...packages], options);
   // A line with an installed version in brackets is an upgrade. A newer C library would not suit the machine's loader.
   const dependencies = plan.match(/(?<=^Inst )\S+(?= \()/gm) ?? [];
