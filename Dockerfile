@@ -4,12 +4,23 @@
 #   docker buildx build --platform linux/amd64,linux/arm64 -t REGISTRY/berth:TAG --push .
 
 # This stage always runs on the builder's own architecture and cross-compiles for the other one, so the builder needs no
-# emulation. Docker's legacy builder sets neither platform variable, and builds for its own.
-FROM --platform=${BUILDPLATFORM:-linux} node:26-bookworm-slim AS build
+# emulation. Docker's legacy builder sets neither platform variable, and builds for its own. Podman and Buildah need the
+# base image's full name.
+FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/node:26-bookworm-slim AS source
 RUN apt-get update && apt-get install -y --no-install-recommends g++ make python3
 WORKDIR /src
 COPY . .
 RUN npm ci
+
+# `make install` uses these two stages on a machine that cannot build the image itself (scripts/image/container.ts).
+FROM source AS build-archive
+ARG PLATFORMS
+RUN node_modules/.bin/node scripts/image-archive.ts "$PLATFORMS"
+
+FROM scratch AS archive
+COPY --from=build-archive /src/build/image/berth-install.tar /
+
+FROM source AS build
 ARG TARGETPLATFORM
 RUN node_modules/.bin/node scripts/image-root.ts "$TARGETPLATFORM"
 

@@ -2,11 +2,11 @@
  * The Dockerfile's build step: writes the image's root file system for one platform to build/image/root. Unlike `make
  * image`, it uses that directory for a cross build too, and writes no archive.
  */
+import { prepareCompleteBuild } from "./image/install-image.ts";
 import { nativeRootFs } from "./image/names.ts";
 import { buildRootFs } from "./image/root-fs.ts";
-import { preparePlatforms } from "./image/tools.ts";
 
-const platforms = preparePlatforms(process.argv[2] ?? "");
+const platforms = prepareCompleteBuild(process.argv[2] ?? "");
 if (typeof platforms === "string") {
   console.error(platforms);
   process.exitCode = 1;

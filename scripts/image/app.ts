@@ -118,7 +118,10 @@ function nativeFiles(platform: Platform): { readonly source: string; readonly pa
     return patterns.flatMap((pattern) => {
       const found = globSync(`${name}/${pattern}`, { cwd: modulesDirectory }).sort();
       if (found.length === 0) {
-        throw new Error(`node_modules/${name}/${pattern} not found. Run: make deps`);
+        const remedy = pattern.startsWith("build/")
+          ? "Install python3, make and g++, then run: npm run build"
+          : "Run: npm ci";
+        throw new Error(`node_modules/${name}/${pattern} not found. ${remedy}`);
       }
       return found.map((path) => ({ source: join(modulesDirectory, path), path }));
     });

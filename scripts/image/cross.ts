@@ -26,7 +26,9 @@ export function prepareCrossBuild(platform: Platform): void {
   const lockHash = hashLockFile();
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === lockHash) return;
   console.log(`Fetching dependencies for linux/${platform.architecture}`);
-  rmSync(platform.directory, { recursive: true, force: true });
+  // nft.ts has its own stamp.
+  for (const entry of globSync("*", { cwd: platform.directory, exclude: ["nft"] }))
+    rmSync(join(platform.directory, entry), { recursive: true });
   const { packages } = JSON.parse(lock) as Lock;
   fetchPackage(platform, `node-linux-${platform.nodeArch}`, packages["node_modules/node"]?.version);
   const koffi = `@koromix/koffi-linux-${platform.nodeArch}`;

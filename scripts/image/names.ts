@@ -14,6 +14,7 @@ export const { version: packageVersion } = JSON.parse(readFileSync(join(root, "p
  * image can never pull this name from a third party.
  */
 export const imageName = "localhost/berth:dev";
+export const localRepository = "localhost/berth";
 
 /** The image of the pods through which `make install` imports Berth's. They run only `sleep` and `chroot`. */
 export const importPodImage = "docker.io/library/busybox:1.37";
@@ -25,6 +26,7 @@ export const imageDirectory = join(root, "build/image");
 /** The image's root file system for this machine's architecture, or for the Dockerfile's target platform. */
 export const nativeRootFs = join(imageDirectory, "root");
 export const archivePath = join(imageDirectory, "berth.tar");
+export const installArchivePath = join(imageDirectory, "berth-install.tar");
 /** The directory of the programs inside the image. */
 export const appDirectory = "app";
 

@@ -16,6 +16,7 @@ const IMAGE_PATH = "usr/local/bin/nft";
 const BASE_PACKAGE = /^(libc6|libgcc-s1|gcc-\d+-base)\b/;
 
 const directoryOf = ({ directory }: Platform): string => join(directory, "nft");
+const sysrootOf = (platform: Platform): string => join(directoryOf(platform), "system");
 
 /**
  * Call it after `installBase`. On a machine that cannot download Debian packages, the image for its own platform is
@@ -23,9 +24,9 @@ const directoryOf = ({ directory }: Platform): string => join(directory, "nft");
  */
 export function installNft(platform: Platform): void {
   const { rootFs, triplet, loader } = platform;
-  const sysroot = join(directoryOf(platform), "system");
+  const sysroot = sysrootOf(platform);
   try {
-    fetchNft(platform, sysroot);
+    fetchNft(platform);
   } catch (error) {
     if (!platform.native) throw error;
     const effect = "avoidDeadNodes, keepConnections and answerPing will not work with this image";
@@ -57,13 +58,13 @@ export function listNftPackages(platform: Platform): string {
   return readFileSync(path, "utf8");
 }
 
-/** Downloads once per version of package-lock.json. */
-function fetchNft(platform: Platform, sysroot: string): void {
+/** Downloads once per version of package-lock.json. Throws if apt cannot provide nft. */
+export function fetchNft(platform: Platform): void {
   const directory = directoryOf(platform);
   const stamp = join(directory, "complete");
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === hashLockFile()) return;
   rmSync(directory, { recursive: true, force: true });
-  const lines = unpackPackages(platform.architecture, ["nftables"], sysroot).split(/^/m);
+  const lines = unpackPackages(platform.architecture, ["nftables"], sysrootOf(platform)).split(/^/m);
   writeFileSync(join(directory, "packages"), lines.filter((line) => !BASE_PACKAGE.test(line)).join(""));
   writeFileSync(stamp, hashLockFile());
 }

@@ -25,7 +25,11 @@ export function findOnPath(...names: readonly string[]): string | undefined {
 
 /** The errors of a failed apt-get on one line, without its long command line. */
 export function aptErrors(thrown: unknown): string {
-  return String(thrown).match(/(?<=^E: ).*/gm)?.join(" ") ?? "it gave no reason";
+  return (
+    String(thrown)
+      .match(/(?<=^E: ).*/gm)
+      ?.join(" ") ?? "it gave no reason"
+  );
 }
 
 /** `apt-get update` fails if any source does, although the others may have all the packages that are needed. */
