@@ -1,7 +1,7 @@
 # All tools come from node_modules, so everything runs on Node 26 regardless of which Node runs npm.
 BIN := node_modules/.bin
 NODE := $(BIN)/node
-# Stamp file, written only after npm ci succeeds. npm's own files do not show whether an install completed.
+# Stamp file, written only after npm ci or npm install succeeds. npm's own files do not show whether that completed.
 INSTALLED := node_modules/.installed
 
 # URL from which the lab downloads Kubernetes. If it is `none` or the download fails, the lab tries conda-forge and then
@@ -9,9 +9,16 @@ INSTALLED := node_modules/.installed
 export BERTH_KUBERNETES_URL ?= https://dl.k8s.io
 
 .DEFAULT_GOAL := help
-.PHONY: help deps install check test test-all conformance sim bench format image release manifest lab-up lab-down demo
+TARGETS := help deps install check test test-all conformance sim bench format image release manifest lab-up lab-down demo
+.PHONY: $(TARGETS)
 # Targets such as image and test both write to build/, and the recipes already run their own work in parallel.
 .NOTPARALLEL:
+
+# In `make install POOL=A - B`, B is a target. make would install with the pool A before it complains about B.
+STRAY_WORDS := $(filter-out $(TARGETS) $(INSTALLED),$(MAKECMDGOALS))
+ifneq ($(STRAY_WORDS),)
+$(error "$(STRAY_WORDS)" is not a target (see make help). Quote a value that has spaces, as in POOL="192.168.1.200 - 192.168.1.220")
+endif
 
 help: ## Show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -22,7 +29,7 @@ $(INSTALLED): package-lock.json
 	npm ci --no-fund --no-audit
 	@touch $@
 
-install: deps ## Install or upgrade Berth in the current kubectl context; POOL=192.168.1.200-192.168.1.220 or POOL=dhcp; optional: REGISTRY, IMPORT_IMAGE, FORCE=1
+install: deps ## Install or upgrade Berth in the current kubectl context; POOL=192.168.1.200-192.168.1.220 or POOL=dhcp; optional: TRIAL=1, INSTALL_IMAGE, REGISTRY, IMPORT_IMAGE, FORCE=1
 	@$(NODE) scripts/install.ts
 
 check: deps ## Run type checks, lint, project rules, unit and simulation tests (no root, under a minute)
