@@ -1,6 +1,6 @@
 // The first part of `npm run build`, which also runs after `npm ci`. Compiles the native addon raw-socket against
 // Node 26 as installed by the npm package "node", regardless of which Node version runs npm. Fails early with a clear
-// message if the install is incomplete.
+// message if the install is incomplete. A missing compiler is no error: the plugin and `make install` need none.
 //
 // npm's own compile step for raw-socket is disabled ("allowScripts" in package.json), because it would need a compiler
 // on every system, and take the Node headers from the machine's configuration or download them. npm is removing the
@@ -9,7 +9,7 @@
 //
 // "overrides" in package.json raises nan, a dependency of raw-socket, to a version that compiles against Node 26.
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
@@ -35,12 +35,13 @@ function compile(directory, nodeHome) {
     // command line.
     env: { ...process.env, npm_config_nodedir: nodeHome },
   });
-  if (run.status !== 0) {
-    console.error(run.stdout, run.stderr);
-    fail(
-      "raw-socket failed to compile (see the output above). Install the build tools with: apt-get install python3 make g++",
-    );
-  }
+  if (run.status === 0) return;
+  const log = join(directory, "compile.log");
+  writeFileSync(log, run.stdout + run.stderr);
+  console.error(
+    `berth: raw-socket did not compile (see ${log}), so this machine can build the speaker only with Docker, Podman or Buildah. To change that, install python3, make and g++, and run: npm run build`,
+  );
+  process.exit(0);
 }
 
 const major = Number(process.versions.node.split(".")[0]);

@@ -37,6 +37,6 @@ try {
   const builtPlatforms = readdirSync(__dirname).filter((name) => name.startsWith("linux-"));
   exitWithError(
     `failed to load the program for ${currentPlatform}: ${reason}`,
-    `This package was built for ${builtPlatforms.join(" and ")}, with glibc and Node ${NODE_BUILT_WITH}. Install a released npm package, which includes all supported architectures, or install from the git repository to compile for this machine (requires python3, make and g++).`,
+    `This package was built for ${builtPlatforms.join(" and ") || "no platform"}, with glibc and Node ${NODE_BUILT_WITH}. Install a released npm package, which includes all supported architectures, or install from the git repository to compile for this machine (requires python3, make and g++).`,
   );
 }
