@@ -12,7 +12,7 @@ import { shellQuote } from "../output/text.ts";
 import type { PeerDraft } from "./bgp/peer-fields.ts";
 import { importPeers, type PeerObject } from "./bgp/peers.ts";
 import { fitRoutes } from "./bgp/routes.ts";
-import { type FoundConfig, type FoundObject, findConfig, type ProductMatchers, type Source } from "./input/find.ts";
+import { type FoundConfig, type FoundObject, findConfig, type ProductMatchers } from "./input/find.ts";
 import {
   addNote,
   addProblem,
@@ -22,6 +22,7 @@ import {
   type Problem,
   type Report,
 } from "./input/report.ts";
+import type { Source } from "./input/sources.ts";
 import { type ClusterFacts, checkPools, noteForeignSubnets, readClusterFacts } from "./pools/checks.ts";
 import { readPlacement, restrictToNodes } from "./pools/placement.ts";
 import {

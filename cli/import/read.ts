@@ -11,15 +11,10 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { listItems } from "../cluster/read.ts";
 import { withProgress } from "../output/progress.ts";
 import type { Product } from "./import.ts";
-import {
-  findSpeakerContainer,
-  type Source,
-  type SourceFile,
-  type SourceKustomization,
-  type SourceList,
-} from "./input/find.ts";
+import { findSpeakerContainer } from "./input/find.ts";
 import { KUSTOMIZATION_NAME, MANIFEST_NAME, parseKustomization, readChangeFile } from "./input/kustomize.ts";
 import { MAX_INPUT_BYTES, TOO_LARGE } from "./input/limits.ts";
+import type { Source, SourceFile, SourceKustomization, SourceList } from "./input/sources.ts";
 import { metallbMatchers } from "./products/metallb.ts";
 
 interface Resource {

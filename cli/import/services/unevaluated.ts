@@ -9,10 +9,11 @@ import { parseService } from "../../../lib/model/service.ts";
 import { joinWithLimit } from "../../../lib/model/text.ts";
 import { shellQuote } from "../../output/text.ts";
 import { readList, readString } from "../input/fields.ts";
-import type { FoundConfig, FoundObject, Source, SourceFile, SourceKustomization } from "../input/find.ts";
+import type { FoundConfig, FoundObject } from "../input/find.ts";
 import { changesDelivery, DEFAULT_NAMESPACE, readDeliveries } from "../input/gitops.ts";
 import { type Change, formatFields, mayBeLoadBalancer, mayChangeService } from "../input/kustomize.ts";
 import { addNote, deduplicate, formatShortList, type Note, type Report } from "../input/report.ts";
+import type { Source, SourceFile, SourceKustomization } from "../input/sources.ts";
 import type { ServiceRules } from "./migration.ts";
 
 /** Why a Service may differ from its manifest. */
