@@ -11,7 +11,7 @@ import { parseDocuments } from "./documents.ts";
 import { decodeText } from "./encoding.ts";
 import { readList, readString } from "./fields.ts";
 import { INDIRECT_VALUES_PATH, installsChart, type SpeakerChart, VALUES_PATH } from "./helm.ts";
-import { type Change, namedKinds, readChanges } from "./kustomize.ts";
+import { type Change, KUSTOMIZATION_NAME, namedKinds, readChanges } from "./kustomize.ts";
 import { type AliasUsage, MAX_EMBEDDING_DEPTH, TOO_DEEPLY_EMBEDDED } from "./limits.ts";
 import { addNote, addProblem, childLocation, formatShortList, type InputLocation, type Report } from "./report.ts";
 import type { Source, SourceFile, SourceKustomization } from "./sources.ts";
@@ -67,6 +67,8 @@ interface Search {
   readonly searched: Map<Source, ReadonlySet<string>>;
   /** Changes whose resources are unknown, such as the patches in an object of Flux or Argo CD. */
   readonly patches: { readonly at: InputLocation; readonly change: Change }[];
+  /** Files that could not be parsed, and whose text shows no configuration. */
+  readonly unreadable: { readonly at: InputLocation; readonly reason: string }[];
   /** How many strings the current document is embedded in. */
   readonly embeddingDepth: number;
   /** Whether the current object installs the `speakerChart`. */
@@ -74,6 +76,8 @@ interface Search {
 }
 
 const ENCRYPTED = /^ENC\[/;
+/** Beyond a product's `textPattern`: its Helm values, a kind that a template supplies, or an encrypted file. */
+const MAY_HOLD_POOL = /\b(configInline|serviceGroup|vip_\w+)\b|(?<![\w-])(cidr|range)-|^kind:.*[{@$]|\0/m;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
 export function findConfig(
@@ -84,6 +88,10 @@ export function findConfig(
 ): FoundConfig {
   const search = createSearch(product, matchers, report, { bytes: 0 });
   const withConfig = sources.filter((source) => searchSource(search, source).size > 0);
+  for (const { at, reason } of search.unreadable) {
+    if (withConfig.length === 0) addProblem(report, at, "", reason);
+    else addNote(report, at.file, `Skipped, because it cannot be read and mentions no pool. If it matters: ${reason}`);
+  }
   const roots = withConfig.flatMap((source) => ("resources" in source ? source.directory : []));
   if (roots.length > 1) {
     const text = `Several Kustomize directories were combined: ${formatShortList(roots)}. If the cluster does not use all of them, name only those that it uses`;
@@ -101,7 +109,7 @@ export function findConfig(
 
 function createSearch(product: string, matchers: ProductMatchers, report: Report, aliasUsage: AliasUsage): Search {
   const found = { objects: [], settings: [], services: [], speakers: [], clusterObjects: [], kinds: new Set<string>() };
-  const state = { files: new Map(), searched: new Map(), patches: [], embeddingDepth: 0 };
+  const state = { files: new Map(), searched: new Map(), patches: [], unreadable: [], embeddingDepth: 0 };
   return { ...found, ...state, product, matchers, report, aliasUsage };
 }
 
@@ -181,7 +189,7 @@ function searchFile(search: Search, at: InputLocation, file: SourceFile): void {
   const { name, content, isFromDirectory } = file;
   const { report, objects, settings, services, speakers, clusterObjects } = search;
   const countResults = (): number =>
-    [objects, settings, services, speakers, clusterObjects, report.problems].reduce(
+    [objects, settings, services, speakers, clusterObjects, report.problems, search.unreadable].reduce(
       (sum, { length }) => sum + length,
       0,
     );
@@ -234,8 +242,12 @@ function searchDocuments(search: Search, at: InputLocation, text: string): reado
   const isFile = search.embeddingDepth === 0;
   const parsed =
     search.embeddingDepth > MAX_EMBEDDING_DEPTH ? fail(TOO_DEEPLY_EMBEDDED) : parseDocuments(text, search.aliasUsage);
+  const reportUnreadable = (location: InputLocation, reason: string): void => {
+    if (!isFile || mayHoldPool(search, at.file, text)) addProblem(search.report, location, "", reason);
+    else search.unreadable.push({ at: location, reason });
+  };
   if (!parsed.ok) {
-    addProblem(search.report, at, "", parsed.reason);
+    reportUnreadable(at, parsed.reason);
     return undefined;
   }
   const { values, isRepaired } = parsed.value;
@@ -248,14 +260,14 @@ function searchDocuments(search: Search, at: InputLocation, text: string): reado
     const location = isFile ? { ...at, document: index + 1 } : at;
     if (!isFile || value === null || typeof value === "object") visit(search, location, value);
     else
-      addProblem(
-        search.report,
-        location,
-        "",
-        "expected an object, but found plain text. Export objects with `kubectl get -o yaml`",
-      );
+      reportUnreadable(location, "expected an object, but found plain text. Export objects with `kubectl get -o yaml`");
   }
   return values;
+}
+
+function mayHoldPool({ matchers }: Search, path: string, text: string): boolean {
+  const name = path.split(/[/\\]/).at(-1) ?? "";
+  return matchers.textPattern.test(text) || MAY_HOLD_POOL.test(text) || KUSTOMIZATION_NAME.test(name);
 }
 
 function visit(search: Search, at: InputLocation, value: Json | undefined): void {
