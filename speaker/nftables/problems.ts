@@ -74,7 +74,8 @@ export function missingAddressProblem(
 
 /** @param error What `nft` printed, or why it could not be run. */
 export function describeNftError(feature: keyof typeof KERNEL_MODULES, error: string): string {
-  if (/\bENOENT\b/.test(error)) return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker";
+  if (/\bENOENT\b/.test(error))
+    return "the image has no nft program. Build it on Debian or Ubuntu, or with Docker, Podman or Buildah";
   if (/Operation not permitted/.test(error)) return MISSING_NET_ADMIN;
   const firstLine = error
     .trim()

@@ -74,11 +74,6 @@ export function renderCheck(family: Family, table = TABLE_NAME): string {
   return `list chain ${SYNTAX[family].ip} ${table} empty\n`;
 }
 
-/** A command that fails if the table is missing. */
-export function renderDelete(family: Family, table = TABLE_NAME): string {
-  return `delete table ${SYNTAX[family].ip} ${table}\n`;
-}
-
 /**
  * The script flushes and refills the table in one transaction. If it deleted the table instead, the hooks would be
  * missing for a moment, and one packet that slips through can break its connection. A flush keeps chains and named
@@ -91,7 +86,7 @@ export function renderTable({ family, addresses, keepConnections, answerPing }: 
   return [
     `add ${table}`,
     `flush ${table}`,
-    `add set ${live} { type ${syntax.type}; flags timeout; timeout ${LIVE_SECONDS}s; }`,
+    `add set ${live} { ${syntax.setType}; flags timeout; timeout ${LIVE_SECONDS}s; }`,
     `flush set ${live}`,
     ...(addresses.length === 0 ? [] : [`add element ${live} ${setOf(addresses)}`]),
     `${table} {`,

@@ -4,13 +4,21 @@ import type { Family } from "../../lib/address/ip.ts";
 export const SYNTAX = {
   4: {
     ip: "ip",
-    type: "ipv4_addr",
+    // If nft 1.1.3 or later declares a set with `type ipv4_addr`, an older nft on the node crashes when it reads it.
+    setType: "typeof ip daddr",
     ttl: "ip ttl",
     icmp: "icmp",
     mtuError: "destination-unreachable",
     loopback: "127.0.0.1",
   },
-  6: { ip: "ip6", type: "ipv6_addr", ttl: "ip6 hoplimit", icmp: "icmpv6", mtuError: "packet-too-big", loopback: "::1" },
+  6: {
+    ip: "ip6",
+    setType: "typeof ip6 daddr",
+    ttl: "ip6 hoplimit",
+    icmp: "icmpv6",
+    mtuError: "packet-too-big",
+    loopback: "::1",
+  },
 } as const;
 export type Syntax = (typeof SYNTAX)[Family];
 

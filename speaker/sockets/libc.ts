@@ -54,6 +54,7 @@ interface LibcFunctions {
   sendmmsg(fd: number, messages: Memory, count: number, flags: number): number;
   poll(fds: Memory, count: number, timeoutMs: number): number;
   eventfd(initial: number, flags: number): number;
+  memfd_create(name: string, flags: number): number;
   read(fd: number, buffer: Memory, length: number): number;
   close(fd: number): number;
   clock_gettime(clock: number, time: Memory): number;
@@ -82,6 +83,7 @@ function loadLibc(): LibcFunctions {
     sendmmsg: libc.func("int sendmmsg(int, void *, uint32_t, int)"),
     poll: libc.func("int poll(void *, unsigned long, int)"),
     eventfd: libc.func("int eventfd(uint32_t, int)"),
+    memfd_create: libc.func("int memfd_create(const char *, unsigned int)"),
     read: libc.func("long read(int, void *, size_t)"),
     close: libc.func("int close(int)"),
     clock_gettime: libc.func("int clock_gettime(int, void *)"),

@@ -95,7 +95,7 @@ test("separates Berth from a firewall on the announcing node that drops forwarde
   await run("move good --to n1");
   await berth.holder(address, (node) => node === "n1");
   const rules = "table inet host_firewall { chain forward { type filter hook forward priority 0; policy drop; }; }";
-  expect(await lab.exec("n1", ["nft", "-f", "-"], { input: `${rules}\n` })).toMatchObject({ code: 0 });
+  expect(await lab.exec("n1", ["nft", rules])).toMatchObject({ code: 0 });
   try {
     const explanation = await run("explain svc/good");
     expect(explanation).toMatch(/\? Connection +not checked: firewalls/);
@@ -116,7 +116,7 @@ test("reports a partial failure if the announcing node reaches only one of two p
   await run("move halves --to n1");
   await berth.holder(address, (node) => node === "n1");
   const rules = "table inet host_firewall { chain forward { type filter hook forward priority 0; policy drop; }; }";
-  expect(await lab.exec("n2", ["nft", "-f", "-"], { input: `${rules}\n` })).toMatchObject({ code: 0 });
+  expect(await lab.exec("n2", ["nft", rules])).toMatchObject({ code: 0 });
   try {
     await runUntil("doctor", /halves: .* only partly reachable .*\d of 8 connections failed.*pod network/);
   } finally {

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from "@jest/globals";
 import { ROUND_MS, ROUNDS } from "../../speaker/layer2/outgoing/announcer.ts";
-import { renderDelete } from "../../speaker/nftables/rules.ts";
 import { waitFor } from "../lab/host/run.ts";
 import { captureAnnouncements, pingGuest, replyingMacs, servingNode } from "./client.ts";
 import { GuestCluster, NFT_INPUT_PATH } from "./cluster.ts";
@@ -280,6 +279,6 @@ test("with IPVS, avoidDeadNodes reports why it cannot work, writes no rules, and
   await moveTo("n1");
   await removeVlanFromPort();
   await expectServedBy(NATIVE_NODES, VLAN_VIPS);
-  // Any speaker with NET_ADMIN deletes the unused tables of keepConnections when it starts.
-  expect(await cluster.shell("n1", `cat ${NFT_INPUT_PATH}`)).toBe(renderDelete(4) + renderDelete(6));
+  // Any speaker with NET_ADMIN looks for unused tables of keepConnections when it starts.
+  expect(await cluster.shell("n1", `cat ${NFT_INPUT_PATH}`)).toBe("list table ip berth\nlist table ip6 berth\n");
 });

@@ -229,7 +229,7 @@ export class Lab {
 
   async #change(change: FaultChange): Promise<void> {
     const faults = changeFaults(this.faults(), change);
-    await runOrThrow(inNamespace(switchNamespace, ["nft", "-f", "-"]), { input: renderFaults(faults) });
+    await runOrThrow(inNamespace(switchNamespace, ["nft", renderFaults(faults)]));
     writeFileSync(`${faultsPath}.new`, JSON.stringify(faults));
     renameSync(`${faultsPath}.new`, faultsPath);
   }

@@ -203,7 +203,7 @@ export const entryPoints: readonly string[] = [
   "test/bench/scale/{api-inside,api-speakers,memory-inside}.ts",
   "test/speaker/network/{agent,test-host,flooder,ping-once,open-sockets-once,uplink-agent,kernel-agent,bgp-agent}.ts",
   "test/speaker/nftables/http-agent.ts",
-  "test/speaker/nftables/steering-agent.ts",
+  "test/speaker/nftables/{steering,versions}-agent.ts",
   "**/fixtures/**",
   "test/**/*.{test,e2e}.ts",
 ];

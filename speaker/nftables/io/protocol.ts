@@ -6,9 +6,9 @@ import type { Protocol, ProtocolContext } from "../../protocol.ts";
 import { deleteConntrackEntries } from "../../sockets/conntrack.ts";
 import type { Link } from "../../sockets/link.ts";
 import type { Layer2View } from "../rings.ts";
-import { renderDelete } from "../rules.ts";
+import { TABLE_NAME } from "../rules.ts";
 import { NftablesKeeper } from "./keeper.ts";
-import { hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
+import { deleteTable, hasNetAdmin, readTcpLoose, runNft } from "./kernel.ts";
 import { Steering, type SteeringView } from "./steering.ts";
 
 /** What nftables observes of layer 2. */
@@ -52,6 +52,7 @@ export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2S
     ...context,
     podName: flags.podName,
     runNft,
+    deleteTable,
     deleteConntrackEntries,
     hasNetAdmin: hasNetAdmin(),
     readLayer2: () => layer2.state,
@@ -70,7 +71,7 @@ export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2S
  */
 async function deleteUnusedTables(log: Logger): Promise<void> {
   for (const family of [4, 6] as const) {
-    const result = await runNft(renderDelete(family));
+    const result = await deleteTable(family, TABLE_NAME);
     if (result.ok) log.info({ family }, "Deleted an unused nftables table");
     // Usually there is no table.
     else log.debug({ family, error: result.reason.message }, "nft failed");

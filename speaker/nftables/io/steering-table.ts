@@ -3,13 +3,13 @@ import type { Family } from "../../../lib/address/ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
-import { renderDelete } from "../rules.ts";
 import { matchDeletions, rememberDeletions } from "../steering/plan.ts";
 import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
-import type { RunNft } from "./kernel.ts";
+import type { deleteTable, RunNft } from "./kernel.ts";
 
 export interface SteeringKernel {
   readonly runNft: RunNft;
+  readonly deleteTable: typeof deleteTable;
   /** Rejects with a BerthError if the entries cannot be read or deleted. */
   readonly deleteConntrackEntries: (family: Family, matches: (entry: ConntrackEntry) => boolean) => Promise<number>;
 }
@@ -56,10 +56,10 @@ export class SteeringTable {
     return problem;
   }
 
-  /** If that fails, the table is already gone, or its rules expire. */
+  /** If nft cannot run, the next `apply` tries again. The rules also expire. */
   async remove(): Promise<void> {
-    await this.#kernel.runNft(renderDelete(this.#family, STEERING_TABLE));
-    this.#script = "";
+    const result = await this.#kernel.deleteTable(this.#family, STEERING_TABLE);
+    if (result.ok || result.reason.kind === "rejected") this.#script = "";
   }
 
   async #write(script: string): Promise<string | undefined> {

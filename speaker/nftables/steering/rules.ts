@@ -21,7 +21,7 @@ export type PortRule = Pick<AffectedPort, "address" | "protocol" | "port" | "sou
 
 /** Replaces the table in one transaction. `ports` must not be empty. With `isInert`, no rule matches any packet. */
 export function renderSteering(family: Family, ports: readonly PortRule[], isInert = false): string {
-  const { ip, type } = SYNTAX[family];
+  const { ip, setType } = SYNTAX[family];
   const table = `table ${ip} ${STEERING_TABLE}`;
   const elements = isInert ? "" : ` elements = ${setOf([...new Set(ports.map(({ address }) => address))])};`;
   const targets = ports.map(
@@ -32,7 +32,7 @@ export function renderSteering(family: Family, ports: readonly PortRule[], isIne
     `add ${table}`,
     `delete ${table}`,
     `${table} {`,
-    `  set live { type ${type}; flags timeout; timeout ${STEERING_SECONDS}s;${elements} }`,
+    `  set live { ${setType}; flags timeout; timeout ${STEERING_SECONDS}s;${elements} }`,
     ...ports.flatMap((port, index) => chain(`port_${index}`, portRules(family, port))),
     // Just before kube-proxy's translation (-100). Any packet that is not translated here goes on to that.
     ...chain("prerouting", [

@@ -35,7 +35,7 @@ function ruleOf(fault: Fault): string {
   ].join(" ");
 }
 
-/** Renders the input for `nft -f -`, which replaces the whole rule set in one transaction. */
+/** Renders a script for `nft`, which replaces the whole rule set in one transaction. */
 export function renderFaults(faults: readonly Fault[]): string {
   const rules = faults.map((fault) => `    ${ruleOf(fault)}\n`).join("");
   const chain = `  chain forward {\n    type filter hook forward priority 0; policy accept;\n${rules}  }\n`;

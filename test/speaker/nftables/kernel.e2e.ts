@@ -1,8 +1,11 @@
 /** Runs the real `nft` in an empty network namespace. Needs root. */
 import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { beforeAll, expect, test } from "@jest/globals";
 import { root } from "../../../scripts/image/names.ts";
-import { searchPath } from "../../lab/host/run.ts";
+import { searchPath, writeScript } from "../../lab/host/run.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 
 beforeAll(() => ensurePackages(console.log), 600_000);
@@ -33,4 +36,15 @@ test.each([
     ok: false,
     reason: { kind, message: expect.stringContaining(cause) },
   });
+});
+
+test("a long script arrives whole and as a regular file, since nft 1.0.9 refuses a socket", () => {
+  const directory = mkdtempSync(join(tmpdir(), "berth-nft-"));
+  try {
+    writeScript(join(directory, "nft"), "#!/bin/sh\ntest -f /dev/stdin && cat | wc -c\n");
+    const run = `process.env.PATH = "${directory}:" + process.env.PATH, kernel.runNft("#".repeat(3_000_000))`;
+    expect(evaluate(run)).toEqual({ ok: true, value: "3000000\n" });
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });

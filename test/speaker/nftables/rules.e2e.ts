@@ -39,8 +39,7 @@ let ring: Set<number>;
 let isTcpLoose: boolean;
 
 function nft(ns: string, input: string): string {
-  return execFileSync("ip", ["netns", "exec", ns, "nft", "-f", "-"], {
-    input,
+  return execFileSync("ip", ["netns", "exec", ns, "nft", input], {
     env: { PATH: searchPath },
     encoding: "utf8",
   });

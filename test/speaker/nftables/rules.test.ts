@@ -22,7 +22,7 @@ test("the script flushes and refills only Berth's table, never deletes it, and e
   expect(commands).toEqual([
     "add table ip berth",
     "flush table ip berth",
-    "add set ip berth live { type ipv4_addr; flags timeout; timeout 600s; }",
+    "add set ip berth live { typeof ip daddr; flags timeout; timeout 600s; }",
     "flush set ip berth live",
     "add element ip berth live { 10.0.0.200 }",
     "table ip berth {",

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Family } from "../../../lib/address/ip.ts";
-import { runNft } from "../../../speaker/nftables/io/kernel.ts";
+import { deleteTable, runNft } from "../../../speaker/nftables/io/kernel.ts";
 import { SteeringTable } from "../../../speaker/nftables/io/steering-table.ts";
 import type { PortRule } from "../../../speaker/nftables/steering/rules.ts";
 import { deleteConntrackEntries } from "../../../speaker/sockets/conntrack.ts";
@@ -30,7 +30,7 @@ export type Command =
 
 /** Allows for several retransmissions. */
 const TIMEOUT_MS = 10_000;
-const kernel = { runNft, deleteConntrackEntries };
+const kernel = { runNft, deleteTable, deleteConntrackEntries };
 const tables = { 4: new SteeringTable(4, kernel), 6: new SteeringTable(6, kernel) };
 const connections = new Map<number, Socket>();
 

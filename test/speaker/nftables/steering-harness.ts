@@ -39,10 +39,14 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
     ...{ node: "n1", instance: "pod/1", podName: "pod", api, clock: time, scheduler: time, log: silentLogger },
     ...{ random: () => 0.5, hasNetAdmin: true },
     runNft: async (script) => {
-      const isDeletion = script.startsWith("delete");
-      kernel.calls.push(isDeletion ? "delete" : "write");
-      if (!isDeletion && kernel.nftError !== "") return fail({ kind: "rejected", message: kernel.nftError });
-      if (script.includes("table ip ")) kernel.table = isDeletion ? "" : script;
+      kernel.calls.push("write");
+      if (kernel.nftError !== "") return fail({ kind: "rejected", message: kernel.nftError });
+      if (script.includes("table ip ")) kernel.table = script;
+      return ok("");
+    },
+    deleteTable: async (family) => {
+      kernel.calls.push("delete");
+      if (family === 4) kernel.table = "";
       return ok("");
     },
     deleteConntrackEntries: async (_, matches) => {

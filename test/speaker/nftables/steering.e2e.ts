@@ -48,8 +48,8 @@ let client: Agent;
 let speaker: Agent;
 
 function nft(input: string, ns = NODE_NS): string {
-  const options = { input, env: { PATH: searchPath }, encoding: "utf8" } as const;
-  return execFileSync("ip", ["netns", "exec", ns, "nft", "-f", "-"], options);
+  const options = { env: { PATH: searchPath }, encoding: "utf8" } as const;
+  return execFileSync("ip", ["netns", "exec", ns, "nft", input], options);
 }
 
 async function call(agent: Agent, command: Command): Promise<unknown> {

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { STEERING_ANNOTATION } from "../../../lib/model/steering.ts";
 import { renderMetrics } from "../../../lib/runtime/metrics.ts";
-import { ok } from "../../../lib/runtime/result.ts";
+import { fail, ok } from "../../../lib/runtime/result.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import { stepSpeaker } from "../../../speaker/layer2/node/step.ts";
 import type { HeartbeatEvent } from "../../../speaker/lease/heartbeat-types.ts";
@@ -29,11 +29,11 @@ test("the check at start-up steers no address, and removes the tables of both fa
     scripts.push(script);
     return ok("");
   };
-  await started({ runNft });
+  await started({ runNft, deleteTable: (family, name) => runNft(`delete ${family} ${name}`) });
   expect(scripts).toEqual([
-    "delete table ip6 berth_steering\n",
+    "delete 6 berth_steering",
     expect.stringContaining("timeout 30s; }"),
-    "delete table ip berth_steering\n",
+    "delete 4 berth_steering",
   ]);
 });
 
@@ -316,4 +316,15 @@ test("if nft fails, rules that are still right stay, and outdated ones are remov
   await pollAfter(10_000);
   await pollAfter(0);
   expect(kernel.table).toBe("");
+});
+
+test("a deletion is repeated if nft could not run", async () => {
+  const failures: ("aborted" | "rejected")[] = [];
+  const { pollAfter } = await started({
+    deleteTable: async () => fail({ kind: failures.shift() ?? "rejected", message: "" }),
+  });
+  await pollAfter(0, GONE);
+  failures.push("aborted", "aborted", "rejected", "aborted");
+  for (let poll = 0; poll < 5; poll++) await pollAfter(5_000, { ...STILL_GONE, table: [] });
+  expect(failures).toEqual(["aborted"]);
 });
