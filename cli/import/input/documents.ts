@@ -34,16 +34,16 @@ interface Documents {
 }
 
 /** The outcome of one attempt to parse. Only a syntax error is worth repairing. */
-type Attempt = Result<readonly Json[]> & { readonly isOverLimit?: boolean };
+type Attempt<T = readonly Json[]> = Result<T> & { readonly isOverLimit?: boolean };
 
 /**
  * Parses every document in the text. Empty documents become null. Fails with the line number for a syntax error, and
  * with the limit for too much nesting or too many aliases.
  */
-export function parseDocuments(text: string, usage: AliasUsage): Result<Documents> {
+export function parseDocuments(text: string, usage: AliasUsage): Attempt<Documents> {
   const json = parseJson(text);
   if (json !== undefined) return ok({ values: [json], isRepaired: false });
-  if (hasTooManyEntries(text)) return fail(TOO_MANY_ENTRIES);
+  if (hasTooManyEntries(text)) return { ...fail(TOO_MANY_ENTRIES), isOverLimit: true };
   const unmodified = parseYaml(text, usage);
   if (unmodified.ok) return ok({ values: unmodified.value, isRepaired: false });
   if (unmodified.isOverLimit) return unmodified;

@@ -76,8 +76,8 @@ interface Search {
 }
 
 const ENCRYPTED = /^ENC\[/;
-/** Beyond a product's `textPattern`: its Helm values, a kind that a template supplies, or an encrypted file. */
-const MAY_HOLD_POOL = /\b(configInline|serviceGroup|vip_\w+)\b|(?<![\w-])(cidr|range)-|^kind:.*[{@$]|\0/m;
+/** Beyond a product's `textPattern`: its Helm values, or a kind that a template supplies. */
+const MAY_HOLD_POOL = /\b(configInline|serviceGroup|vip_\w+)\b|(?<![\w-])(cidr|range)-|^kind:.*[{@$]/m;
 const IMPORT_INSTEAD = "Import the output of `helm template`, or import from the cluster";
 
 export function findConfig(
@@ -243,7 +243,8 @@ function searchDocuments(search: Search, at: InputLocation, text: string): reado
   const parsed =
     search.embeddingDepth > MAX_EMBEDDING_DEPTH ? fail(TOO_DEEPLY_EMBEDDED) : parseDocuments(text, search.aliasUsage);
   const reportUnreadable = (location: InputLocation, reason: string): void => {
-    if (!isFile || mayHoldPool(search, at.file, text)) addProblem(search.report, location, "", reason);
+    if (!isFile || "isOverLimit" in parsed || mayHoldPool(search, at.file, text))
+      addProblem(search.report, location, "", reason);
     else search.unreadable.push({ at: location, reason });
   };
   if (!parsed.ok) {
@@ -267,7 +268,9 @@ function searchDocuments(search: Search, at: InputLocation, text: string): reado
 
 function mayHoldPool({ matchers }: Search, path: string, text: string): boolean {
   const name = path.split(/[/\\]/).at(-1) ?? "";
-  return matchers.textPattern.test(text) || MAY_HOLD_POOL.test(text) || KUSTOMIZATION_NAME.test(name);
+  // Such as a file that git-crypt has encrypted, which may also have been decoded as UTF-16.
+  const isBinary = text.includes("\0") || !/[a-z]{3}/i.test(text);
+  return isBinary || matchers.textPattern.test(text) || MAY_HOLD_POOL.test(text) || KUSTOMIZATION_NAME.test(name);
 }
 
 function visit(search: Search, at: InputLocation, value: Json | undefined): void {
