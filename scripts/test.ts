@@ -18,7 +18,7 @@ import { type HostState, hostChanges, readHostState } from "./testing/host-state
 import { DEFAULT_TESTS, EXTENDED_TESTS } from "./testing/lab-tests.ts";
 import { openProgress, type Progress } from "./testing/progress.ts";
 import { type Slice, selectSlice } from "./testing/slices.ts";
-import { allStages, checkStages, root, type Stage, testStages } from "./testing/stages.ts";
+import { allStages, checkStages, commandLine, root, type Stage, testStages } from "./testing/stages.ts";
 import {
   addTallies,
   emptyTally,
@@ -33,7 +33,7 @@ const killAfterMs = 30_000;
 
 /** Runs the stage's command without standard input, so that it cannot wait for a user. Resolves with its exit code. */
 function runCommand(stage: Stage): Promise<number | null> {
-  const [program = "", ...args] = stage.command;
+  const [program = "", ...args] = commandLine(stage);
   const child = spawn(program, args, {
     cwd: root,
     // Jest writes its progress to stderr. The stdout of a Jest stage, such as the test cluster's progress, is sent

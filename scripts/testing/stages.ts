@@ -11,6 +11,10 @@ const bin = join(root, "node_modules/.bin");
 export interface Stage {
   readonly name: string;
   readonly command: readonly string[];
+  /** The test files of a Jest stage, relative to the repository. `commandLine` adds them to the command. */
+  readonly files?: readonly string[];
+  /** The number of group files that the test files are combined into, if any. */
+  readonly groups?: number;
   /** The path of Jest's report. Absent for a stage that counts as a single test. */
   readonly report?: string;
   /** The test files that need root, relative to the repository. Without root they are listed and counted as skipped. */
@@ -47,13 +51,13 @@ export function checkStages(
       ? { exclude: folderGlobs(excludedFolders), groups: 8 }
       : { exclude: SLOW_SIMULATIONS, groups: 4 };
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude }).sort();
-  const unit = jestStage("unit", writeGroups(root, files, groups), ["--maxWorkers=2"], 30);
+  const unit = jestStage("unit", files, ["--maxWorkers=2"], 30);
   // Later runs only check what has changed, based on the file contents and the tsc version.
   const incremental = ["--incremental", "--tsBuildInfoFile", join(root, "build/test/types.tsbuildinfo")];
   return [
     { name: "types", command: [join(bin, "tsc"), "-p", root, ...incremental], limitMinutes: 5 },
     { name: "lint", command: [join(bin, "biome"), "check", "--error-on-warnings", root], limitMinutes: 5 },
-    { ...unit, command: ["env", `BERTH_SIM=${simulation}`, ...unit.command] },
+    { ...unit, groups, command: ["env", `BERTH_SIM=${simulation}`, ...unit.command] },
   ];
 }
 
@@ -166,19 +170,14 @@ function labStage(name: string, variant: string | undefined, tests: readonly str
 function jestStage(name: string, files: readonly string[], options: readonly string[], limitMinutes: number): Stage {
   const report = join(root, `build/test/${name}.json`);
   const program = [process.execPath, "--experimental-vm-modules", "--disable-warning=ExperimentalWarning"];
-  const selection = ["--testMatch", ...files.map((file) => `<rootDir>/${file}`), "--json", "--outputFile", report];
-  return {
-    name,
-    command: [
-      ...program,
-      join(relative(process.cwd(), bin), "jest"),
-      "--rootDir",
-      root,
-      "--ci",
-      ...selection,
-      ...options,
-    ],
-    report,
-    limitMinutes,
-  };
+  const jest = [join(relative(process.cwd(), bin), "jest"), "--rootDir", root, "--ci"];
+  const command = [...program, ...jest, "--json", "--outputFile", report, ...options];
+  return { name, command, files, report, limitMinutes };
+}
+
+/** Returns the stage's complete command, and writes the group files that it names. */
+export function commandLine({ command, files, groups }: Stage): readonly string[] {
+  if (files === undefined) return command;
+  const paths = groups === undefined ? files : writeGroups(root, files, groups);
+  return [...command, "--testMatch", ...paths.map((path) => `<rootDir>/${path}`)];
 }
