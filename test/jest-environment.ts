@@ -2,6 +2,7 @@
  * Jest's Node environment, but with a global object that has no interceptors. With them, each access to a global (Math,
  * Map, Set) costs as much as ten calls, which took half of the simulations' time.
  */
+import { getCallSites } from "node:util";
 import { constants, createContext, runInContext } from "node:vm";
 import type { EnvironmentContext, JestEnvironmentConfig } from "@jest/environment";
 import { TestEnvironment } from "jest-environment-node";
@@ -13,6 +14,8 @@ import { TestEnvironment } from "jest-environment-node";
 const SHARED: ReadonlySet<string | symbol> = new Set(["ArrayBuffer", "Uint8Array"]);
 
 export default class PlainEnvironment extends TestEnvironment {
+  readonly #allowClock: (() => void) | undefined;
+
   constructor(config: JestEnvironmentConfig, context: EnvironmentContext) {
     super(config, context);
     const plain = createContext(constants.DONT_CONTEXTIFY);
@@ -31,7 +34,28 @@ export default class PlainEnvironment extends TestEnvironment {
     own.Error.stackTraceLimit = this.global.Error.stackTraceLimit;
     this.context = plain;
     this.global = own;
+    this.#allowClock = context.testPath.endsWith(".test.ts") ? forbidClock(own.Date) : undefined;
   }
+
+  handleTestEvent({ name }: { readonly name: string }): void {
+    if (name === "run_start") this.#allowClock?.();
+  }
+}
+
+/**
+ * Makes Date.now() throw in test code, until the returned function is called. A unit test may run minutes after its file
+ * was loaded, so a timestamp from then would make it fail only on a busy machine.
+ */
+function forbidClock(date: DateConstructor): () => void {
+  const { now } = date;
+  date.now = function guardedNow() {
+    if (date.now === guardedNow && getCallSites(2)[1]?.scriptName.includes(`${import.meta.dirname}/`))
+      throw new Error("Date.now() was called while a test file was loading. Build this fixture inside the test.");
+    return now();
+  };
+  return () => {
+    date.now = now;
+  };
 }
 
 /**

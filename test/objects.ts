@@ -21,7 +21,9 @@ const DELETED_AT = "2026-01-02T00:00:00Z";
 
 /** Returns a copy in which these fields of the spec are replaced. */
 export function withSpec(object: Json, spec: object): Json {
-  return { ...fields(object), spec: { ...fields(fields(object)["spec"]), ...spec } };
+  // Spreading would call the getter of a Lease's renewal time, and so freeze it.
+  const [old, added] = [fields(fields(object)["spec"]), spec].map(Object.getOwnPropertyDescriptors);
+  return { ...fields(object), spec: Object.defineProperties({}, { ...old, ...added }) };
 }
 
 /** Returns a copy in which these fields of the metadata are replaced. */
@@ -266,13 +268,19 @@ export const node = (name: string, labels: Strings = {}, annotations: Strings = 
   status: { conditions: [{ type: "Ready", status: "True" }], addresses: [] },
 });
 
-/** A Node that Kubernetes marked NotReady `agoMs` ago, because its kubelet stopped reporting. */
+/** A Node that Kubernetes marked NotReady `agoMs` before it is read, because its kubelet stopped reporting. */
 export function unreachableNode(name: string, agoMs = 0): Json {
-  const lastTransitionTime = new Date(Date.now() - agoMs).toISOString();
+  const ready = {
+    type: "Ready",
+    status: "Unknown",
+    get lastTransitionTime() {
+      return new Date(Date.now() - agoMs).toISOString();
+    },
+  };
   return {
     metadata: { name },
     spec: { taints: [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }] },
-    status: { conditions: [{ type: "Ready", status: "Unknown", lastTransitionTime }] },
+    status: { conditions: [ready] },
   };
 }
 

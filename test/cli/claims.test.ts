@@ -42,7 +42,10 @@ test.each<readonly [string, Lists, RegExp]>([
   ],
   [
     "tick a DHCP lease that has ended",
-    JSON.parse(JSON.stringify(LEASED_CLUSTER).replace(LEASE_END, "2020-01-01T00:00:00Z")),
+    {
+      ...LEASED_CLUSTER,
+      virtualips: JSON.parse(JSON.stringify(LEASED_CLUSTER["virtualips"]).replace(LEASE_END, "2020-01-01T00:00:00Z")),
+    },
     /• DHCP lease.*→ No renewal of the DHCP lease/s,
   ],
   [
