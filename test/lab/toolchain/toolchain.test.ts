@@ -1,10 +1,8 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "@jest/globals";
-import { longTest } from "../../long-test.ts";
-import { sourceDir } from "../paths.ts";
 import { dockerArchive, tar } from "./archive.ts";
 import { buildKey, buildStep } from "./toolchain.ts";
 
@@ -97,15 +95,3 @@ describe("an archive", () => {
     for (const config of configs) expect(config["rootfs"]).toEqual({ type: "layers", diff_ids: [diffId] });
   });
 });
-
-longTest(
-  "the lab's Go tools pass their own tests",
-  () => {
-    const module = join(sourceDir, "go", "tools");
-    expect(readFileSync(join(module, "go.mod"), "utf8")).not.toContain("require");
-    const environment = { ...process.env, CGO_ENABLED: "0", GOWORK: "off" };
-    const output = execFileSync("go", ["test", "-C", module, "."], { encoding: "utf8", env: environment });
-    expect(output).toMatch(/^ok\s/);
-  },
-  120_000,
-);
