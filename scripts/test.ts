@@ -9,7 +9,7 @@
  * - `test.ts all NUMBER`: the same, but starts no stage after that many minutes.
  *
  * Each stage streams to the terminal. At the end the counts are added up, failures are printed again, and the summary
- * is the last line of standard output.
+ * is the last line of standard output. What the machine cannot run is skipped, or fails with BERTH_NO_SKIPS=1.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
@@ -17,12 +17,15 @@ import { dirname } from "node:path";
 import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
 import { DEFAULT_TESTS, EXTENDED_TESTS } from "./testing/lab-tests.ts";
 import { openProgress, type Progress } from "./testing/progress.ts";
+import { missingFor } from "./testing/requirements.ts";
 import { type Slice, selectSlice } from "./testing/slices.ts";
 import { allStages, checkStages, commandLine, root, type Stage, testStages } from "./testing/stages.ts";
 import {
   addTallies,
   emptyTally,
+  failSkips,
   failureTally,
+  skipLines,
   summaryLine,
   type Tally,
   tallyExitCode,
@@ -58,15 +61,25 @@ function runCommand(stage: Stage): Promise<number | null> {
   });
 }
 
+/** What the machine lacks, for each test file that was skipped. */
+const skipReasons: string[] = [];
+
+/** Runs those files of a stage that the machine can run. Each of the others counts as one skipped test. */
+async function runSupported(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
+  if (stage.files === undefined) return runStage(stage, failedStages);
+  if (stage.files.length === 0) return failureTally(`${stage.name}: no test files found`);
+  const files: string[] = [];
+  for (const file of stage.files) {
+    const missing = await missingFor(file);
+    if (missing === undefined) files.push(file);
+    else skipReasons.push(missing);
+  }
+  const skipped = { ...emptyTally, skipped: stage.files.length - files.length };
+  return files.length === 0 ? skipped : addTallies(skipped, await runStage({ ...stage, files }, failedStages));
+}
+
 /** @param failedStages The names of earlier stages that had a failure. */
 async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promise<Tally> {
-  // `rootFiles` lists the stage's test files if they need root privileges.
-  if (stage.rootFiles?.length === 0) {
-    return failureTally(`${stage.name}: no test files found`);
-  }
-  if (stage.rootFiles !== undefined && process.getuid?.() !== 0) {
-    return skipWithoutRoot(stage.name, stage.rootFiles);
-  }
   if (stage.needs !== undefined && failedStages.has(stage.needs)) {
     return failureTally(`${stage.name}: not run, because ${stage.needs} failed`);
   }
@@ -77,12 +90,6 @@ async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promis
   rmSync(stage.report, { force: true });
   const exitCode = await runCommand(stage);
   return tallyJestRun(stage.name, existsSync(stage.report) ? readFileSync(stage.report, "utf8") : undefined, exitCode);
-}
-
-/** Tests on real interfaces need root. Without it, their files are listed and each counts as one skipped test. */
-function skipWithoutRoot(stage: string, files: readonly string[]): Tally {
-  console.log(`Skipped tests that require root (${stage}):${files.map((file) => `\n  ${file}`).join("")}`);
-  return { ...emptyTally, skipped: files.length };
 }
 
 /** Returns the stages of a suite, or undefined if the suite name is unknown. */
@@ -118,7 +125,7 @@ async function runStages(stages: readonly Stage[], progress: Progress | undefine
       continue;
     }
     if (earlier === undefined) console.log(`== ${stage.name}`);
-    const tally = earlier ?? (await runStage(stage, failedStages));
+    const tally = earlier ?? (await runSupported(stage, failedStages));
     const time = earlier === undefined ? `${((performance.now() - startedAtMs) / 1000).toFixed(1)} s` : "earlier run";
     console.log(`== ${stage.name}: ${summaryLine(tally)} (${time})`);
     // The stages without a report are quick, and later ones need the image.
@@ -146,10 +153,12 @@ async function main(suite = "", numberText = ""): Promise<void> {
   const hostBefore = suite === "check" || suite === "unit" ? undefined : readHostState();
   let total = await runStages(stages, progress, (suite === "all" ? number : undefined) ?? Number.POSITIVE_INFINITY);
   if (hostBefore !== undefined) total = addTallies(total, checkHostUnchanged(hostBefore));
+  if (process.env["BERTH_NO_SKIPS"] === "1") total = failSkips(total);
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);
   }
   if (slice !== undefined) console.log(`\nRan in addition to the default tests: ${slice.description}`);
+  for (const line of skipLines(skipReasons)) console.log(line);
   console.log(summaryLine(total));
   process.exitCode = total.failed === 0 ? 0 : 1;
 }

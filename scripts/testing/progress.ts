@@ -23,7 +23,7 @@ export function openProgress(root: string): Progress | undefined {
     path,
     get: (stage) => tallies[stage],
     set(stage, tally) {
-      // Tests are skipped without root, and files can be edited while a stage runs.
+      // A later run may have what the skipped tests need, and files can be edited while a stage runs.
       if (tally.skipped > 0 || cleanCommit(root) !== commit) return;
       tallies[stage] = tally;
       mkdirSync(dirname(path), { recursive: true });

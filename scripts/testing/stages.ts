@@ -11,14 +11,12 @@ const bin = join(root, "node_modules/.bin");
 export interface Stage {
   readonly name: string;
   readonly command: readonly string[];
-  /** The test files of a Jest stage, relative to the repository. `commandLine` adds them to the command. */
+  /** The test files or the script that the stage runs, relative to the repository. `commandLine` appends them. */
   readonly files?: readonly string[];
   /** The number of group files that the test files are combined into, if any. */
   readonly groups?: number;
   /** The path of Jest's report. Absent for a stage that counts as a single test. */
   readonly report?: string;
-  /** The test files that need root, relative to the repository. Without root they are listed and counted as skipped. */
-  readonly rootFiles?: readonly string[];
   /** The name of an earlier stage that must have passed for this one to run. */
   readonly needs?: string;
   /** A stage that runs longer is killed and counts as failed, so that a hang cannot block CI. */
@@ -78,16 +76,13 @@ function localStages(excludedFolders: readonly string[]): readonly Stage[] {
   const files = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
   const [idle = [], busy = []] = [true, false].map((isIdle) => files.filter((file) => isMostlyIdle(file) === isIdle));
   const guest = globSync("test/guest/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
-  const image = [process.execPath, join(root, "scripts/image.ts")];
   return [
     ...checkStages("full", excludedFolders),
-    { ...jestStage("network", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30), rootFiles: idle },
+    jestStage("network", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30),
     /** The tests that need the whole machine, and so run one at a time. */
-    { ...jestStage("busy", busy, serialOptions, 30), rootFiles: busy },
-    { name: "image", command: image, limitMinutes: 10 },
-    ...(guest.length > 0
-      ? [{ ...jestStage("guest", guest, serialOptions, 45), rootFiles: guest, needs: "image" }]
-      : []),
+    jestStage("busy", busy, serialOptions, 30),
+    { name: "image", command: [process.execPath], files: ["scripts/image.ts"], limitMinutes: 10 },
+    ...(guest.length > 0 ? [{ ...jestStage("guest", guest, serialOptions, 45), needs: "image" }] : []),
   ];
 }
 
@@ -154,17 +149,17 @@ function labStage(name: string, variant: string | undefined, tests: readonly str
     .filter((test) => test.startsWith(MATRIX_ROW_PREFIX))
     .map((test) => test.slice(MATRIX_ROW_PREFIX.length));
   const files = new Set(tests.map((test) => (test.startsWith(MATRIX_ROW_PREFIX) ? "matrix" : test)));
-  const rootFiles = [...files].sort().map((file) => `test/e2e/${file}.e2e.ts`);
+  const paths = [...files].sort().map((file) => `test/e2e/${file}.e2e.ts`);
   const sharedLabOptions = [
     "--globalSetup",
     "./test/lab/jest-setup.ts",
     "--globalTeardown",
     "./test/lab/jest-teardown.ts",
   ];
-  const stage = jestStage(name, rootFiles, [...serialOptions, ...sharedLabOptions], 90);
+  const stage = jestStage(name, paths, [...serialOptions, ...sharedLabOptions], 90);
   const variantSetting = variant?.split(" ") ?? [];
   const command = ["env", `BERTH_LAB_ROWS=${rows.join(",")}`, ...variantSetting, ...stage.command];
-  return { ...stage, command, rootFiles, needs: "image" };
+  return { ...stage, command, needs: "image" };
 }
 
 function jestStage(name: string, files: readonly string[], options: readonly string[], limitMinutes: number): Stage {
@@ -176,8 +171,8 @@ function jestStage(name: string, files: readonly string[], options: readonly str
 }
 
 /** Returns the stage's complete command, and writes the group files that it names. */
-export function commandLine({ command, files, groups }: Stage): readonly string[] {
-  if (files === undefined) return command;
+export function commandLine({ command, files = [], groups, report }: Stage): readonly string[] {
+  if (report === undefined) return [...command, ...files];
   const paths = groups === undefined ? files : writeGroups(root, files, groups);
   return [...command, "--testMatch", ...paths.map((path) => `<rootDir>/${path}`)];
 }

@@ -32,6 +32,21 @@ export function tallyExitCode(stage: string, exitCode: number | null): Tally {
   return exitCode === 0 ? { ...emptyTally, passed: 1 } : failureTally(`${stage}: ${describeExit(exitCode)}`);
 }
 
+/** Counts every skipped test as a failed one. */
+export function failSkips(tally: Tally): Tally {
+  if (tally.skipped === 0) return tally;
+  const failures = [...tally.failures, `${tally.skipped} skipped, but BERTH_NO_SKIPS=1 requires every test to run`];
+  return { ...tally, failed: tally.failed + tally.skipped, skipped: 0, failures };
+}
+
+/** One line for each thing that the machine lacks, given the reason of every skipped file. */
+export function skipLines(reasons: readonly string[]): readonly string[] {
+  return [...Map.groupBy(reasons, (reason) => reason)].map(
+    ([reason, { length }]) =>
+      `Skipped ${length} test ${length === 1 ? "file that needs" : "files that need"} ${reason}.`,
+  );
+}
+
 /** The last line of a run. CI parses it, so it must be on a line of its own. */
 export function summaryLine(tally: Tally): string {
   return `${tally.passed} passed, ${tally.failed} failed, ${tally.skipped} skipped`;

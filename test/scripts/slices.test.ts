@@ -93,6 +93,6 @@ describe("the lab scenarios", () => {
 test("make test-all runs every lab test, in stages whose results cannot be confused", () => {
   const stages = allLabStages();
   expect(new Set(stages.map(({ name }) => name)).size).toBe(stages.length);
-  const files = new Set(stages.flatMap(({ rootFiles }) => rootFiles ?? []));
+  const files = new Set(stages.flatMap((stage) => stage.files ?? []));
   expect([...files].sort()).toEqual(globSync("test/e2e/*.e2e.ts", { cwd: root }).sort());
 });

@@ -1,5 +1,13 @@
 import { describe, expect, test } from "@jest/globals";
-import { addTallies, emptyTally, summaryLine, tallyExitCode, tallyJestRun } from "../../scripts/testing/tally.ts";
+import {
+  addTallies,
+  emptyTally,
+  failSkips,
+  skipLines,
+  summaryLine,
+  tallyExitCode,
+  tallyJestRun,
+} from "../../scripts/testing/tally.ts";
 
 const file = (status: string, ...tests: string[]) => ({
   name: "a.test.ts",
@@ -49,4 +57,17 @@ test("a stage that is one command counts as one test, and tallies add up", () =>
   const total = [tallyExitCode("types", 0), tallyExitCode("lint", 2), emptyTally].reduce(addTallies, emptyTally);
   expect(summaryLine(total)).toBe("1 passed, 1 failed, 0 skipped");
   expect(total.failures).toEqual(["lint: the process exited with code 2"]);
+});
+
+test("skipped tests can be counted as failures", () => {
+  const passed = { ...emptyTally, passed: 3 };
+  expect(failSkips(passed)).toEqual(passed);
+  expect(summaryLine(failSkips({ ...passed, failed: 1, skipped: 2 }))).toBe("3 passed, 3 failed, 0 skipped");
+});
+
+test("each reason for skipping gets one line", () => {
+  expect(skipLines(["root", "Go", "root"])).toEqual([
+    "Skipped 2 test files that need root.",
+    "Skipped 1 test file that needs Go.",
+  ]);
 });

@@ -7,7 +7,6 @@ import { buildNamespaces, NamespaceProcess, NODE_NS, removeNamespaces, run } fro
 const ipAddress = (command: string) => run(`ip -n ${NODE_NS} addr ${command} dev eth0`);
 
 beforeAll(async () => {
-  if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
   ipAddress("del 192.0.2.1/24");
   ipAddress("add 192.0.2.12/24");

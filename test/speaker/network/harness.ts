@@ -78,7 +78,6 @@ export async function requestNd(frame: string): Promise<{ readonly to: string; r
  * addresses.
  */
 export async function setUpNetwork(): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
   agent = new NamespaceProcess(NODE_NS, "test/speaker/network/agent.ts", [], true);
   testHost = new NamespaceProcess(CLIENT_NS, "test/speaker/network/test-host.ts", [

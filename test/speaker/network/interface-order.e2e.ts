@@ -9,7 +9,6 @@ import { buildNamespaces, NamespaceProcess, NODE_NS, removeNamespaces, run } fro
 jest.setTimeout(60_000);
 
 beforeAll(() => {
-  if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
 });
 afterAll(removeNamespaces);

@@ -3,6 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { searchPath } from "../../lab/host/run.ts";
+import { missingForNetworkNamespaces } from "../../lab/prerequisites.ts";
 
 /** The names include the process ID, so that two working copies can be tested at once on one machine. */
 export const NODE_NS = `berth-nettest-node-${process.pid}`;
@@ -33,6 +34,8 @@ export function attempt(command: string): string {
 
 /** The node with eth0 and eth1, and the client with eth0, all on one bridge. */
 export function buildNamespaces(): void {
+  const missing = missingForNetworkNamespaces();
+  if (missing !== undefined) throw new Error(`this test needs ${missing}`);
   removeNamespaces();
   for (const ns of [NODE_NS, CLIENT_NS, SWITCH_NS]) {
     run(`ip netns add ${ns}`);

@@ -31,7 +31,6 @@ const UNUSED_MAC = "02:00:00:00:00:99";
 let agent: NamespaceProcess<UplinkReport>;
 
 beforeAll(() => {
-  if (process.getuid?.() !== 0) throw new Error("this test needs root, for network namespaces");
   buildNamespaces();
 });
 
