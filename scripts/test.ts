@@ -3,8 +3,8 @@
  * The suites are:
  * - `test.ts check`: types, lint and unit tests.
  * - `test.ts unit`: also the long unit tests and all simulations.
- * - `test.ts test`: also the default end-to-end tests.
- * - `test.ts test NUMBER`: also one slice (a numbered subset) of the extended end-to-end tests.
+ * - `test.ts test`: `check`, the long unit tests and the main end-to-end tests.
+ * - `test.ts test NUMBER`: what CI runs for every commit, and one slice (a numbered subset) of the extended tests.
  * - `test.ts all`: every test. It resumes an earlier run on the same commit.
  * - `test.ts all NUMBER`: the same, but starts no stage after that many minutes.
  *
@@ -15,7 +15,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { type HostState, hostChanges, readHostState } from "./testing/host-state.ts";
-import { DEFAULT_TESTS, EXTENDED_TESTS } from "./testing/lab-tests.ts";
+import { EXTENDED_TESTS } from "./testing/lab-tests.ts";
 import { openProgress, type Progress } from "./testing/progress.ts";
 import { missingFor } from "./testing/requirements.ts";
 import { type Slice, selectSlice } from "./testing/slices.ts";
@@ -94,9 +94,9 @@ async function runStage(stage: Stage, failedStages: ReadonlySet<string>): Promis
 
 /** Returns the stages of a suite, or undefined if the suite name is unknown. */
 function selectStages(suite: string, slice: Slice | undefined): readonly Stage[] | undefined {
-  if (suite === "check") return checkStages();
+  if (suite === "check") return checkStages("part");
   if (suite === "unit") return checkStages("full");
-  if (suite === "test") return testStages([...Object.keys(DEFAULT_TESTS), ...(slice?.names ?? [])]);
+  if (suite === "test") return testStages(slice?.names);
   return suite === "all" ? allStages() : undefined;
 }
 
@@ -157,7 +157,7 @@ async function main(suite = "", numberText = ""): Promise<void> {
   for (const text of total.failures) {
     console.log(`\nFAILED ${text}`);
   }
-  if (slice !== undefined) console.log(`\nRan in addition to the default tests: ${slice.description}`);
+  if (slice !== undefined) console.log(`\nRan in addition to the tests for every commit: ${slice.description}`);
   for (const line of skipLines(skipReasons)) console.log(line);
   console.log(summaryLine(total));
   process.exitCode = total.failed === 0 ? 0 : 1;

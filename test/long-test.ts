@@ -1,5 +1,5 @@
 import { test } from "@jest/globals";
-import { IS_FULL } from "./scale.ts";
+import { RUNS_LONG_TESTS } from "./scale.ts";
 
 /** Declares a test that takes half a second or more. `make check` skips it. */
-export const longTest = IS_FULL ? test : test.skip;
+export const longTest = RUNS_LONG_TESTS ? test : test.skip;

@@ -7,22 +7,27 @@
  * - `iptables/…`, `flannel/…`, `cilium/…`, `1.31/…`, `one-server/…`, `three-servers/…`, `kine/…`: a test that runs in a
  *   separate lab with that kube-proxy mode, pod network, Kubernetes version, control plane or datastore.
  * - `tests/FOLDER`: the tests in test/FOLDER. They do not use the lab, but are listed because they are too slow for
- *   every `make test`.
+ *   every commit.
  */
 
 /**
- * Run by every `make test`, in five minutes altogether. To keep to that time, move a test to EXTENDED_TESTS whenever
- * you add one here.
+ * Run by every `make test`, in three and a half minutes altogether. To keep to that time, move a test to another list
+ * whenever you add one here.
  */
 export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   smoke: 70,
   crds: 25,
-  allocation: 55,
   bgp: 50,
-  /** Unplugs a node's network cable. */
-  "matrix/cable": 35,
   /** The only server dies with one of a Service's pods, with avoidDeadNodes and kube-proxy in iptables mode. */
   "one-server/only-server": 65,
+};
+
+/** Run by CI for every commit, in five minutes altogether. */
+export const COMMIT_TESTS: Readonly<Record<string, number>> = {
+  ...DEFAULT_TESTS,
+  allocation: 55,
+  /** Unplugs a node's network cable. */
+  "matrix/cable": 35,
 };
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Divides the end-to-end tests that `make test` leaves out into slices. CI runs one slice in addition to `make test`,
- * and a different one for each commit.
+ * Divides the end-to-end tests that are too slow for every commit into slices. CI runs a different slice for each
+ * commit.
  */
 
 /** A whole CI run must fit in 45 minutes, even on a machine that takes twice the usual time. */

@@ -1,8 +1,9 @@
 /** Defines the stages of a test run, cheapest first. Each stage is a separate command. */
 import { globSync } from "node:fs";
 import { join, relative } from "node:path";
+import { type Depth, MAIN_END_TO_END_TESTS, OMITTED_UNIT_TESTS } from "./depths.ts";
 import { writeGroups } from "./groups.ts";
-import { DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./lab-tests.ts";
+import { COMMIT_TESTS, DEFAULT_TESTS, EXTENDED_TESTS, RELEASE_TESTS } from "./lab-tests.ts";
 import { MAX_SLICE_SECONDS, splitIntoSlices } from "./slices.ts";
 
 export const root = join(import.meta.dirname, "../..");
@@ -24,30 +25,14 @@ export interface Stage {
 }
 
 /**
- * The simulation tests (which run Berth against a simulated cluster and network) that `make check` leaves out. They try
- * faults exhaustively, take longer than all other tests together, and rarely find anything that the hand-written
- * scenario tests miss.
+ * Returns the type check, the lint and the unit tests.
+ * @param excludedFolders Folders under test/ to leave out.
  */
-const SLOW_SIMULATIONS = [
-  "test/sim/{detector,exhaustive,long-runs,mutation,paths,random,voluntary-moves}/**",
-  "test/controller/{crash,mutation,random}/**",
-];
-
-/**
- * Returns the stages of `make check`, which need no root.
- * @param simulation "part" leaves out SLOW_SIMULATIONS, and "full" includes them.
- * @param excludedFolders Folders under test/ to leave out. Used only if `simulation` is "full".
- */
-export function checkStages(
-  simulation: "part" | "full" = "part",
-  excludedFolders: readonly string[] = [],
-): readonly Stage[] {
+export function checkStages(depth: Depth, excludedFolders: readonly string[] = []): readonly Stage[] {
   // The test files are combined into groups that Jest runs as one file each. Use enough groups for two workers to
   // finish at about the same time, but not more, because each group takes seconds to load Berth's modules.
-  const { exclude, groups } =
-    simulation === "full"
-      ? { exclude: folderGlobs(excludedFolders), groups: 8 }
-      : { exclude: SLOW_SIMULATIONS, groups: 4 };
+  const groups = depth === "full" ? 8 : 4;
+  const exclude = [...OMITTED_UNIT_TESTS[depth], ...folderGlobs(excludedFolders)];
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude }).sort();
   const unit = jestStage("unit", files, ["--maxWorkers=2"], 30);
   // Later runs only check what has changed, based on the file contents and the tsc version.
@@ -55,32 +40,37 @@ export function checkStages(
   return [
     { name: "types", command: [join(bin, "tsc"), "-p", root, ...incremental], limitMinutes: 5 },
     { name: "lint", command: [join(bin, "biome"), "check", "--error-on-warnings", root], limitMinutes: 5 },
-    { ...unit, groups, command: ["env", `BERTH_SIM=${simulation}`, ...unit.command] },
+    { ...unit, groups, command: ["env", `BERTH_SIM=${depth}`, ...unit.command] },
   ];
 }
 
 /**
- * Most network tests spend their time waiting, so two run at once, each in its own namespaces. The other tests need the
- * whole machine.
+ * How many files of each end-to-end stage run at once, each in its own namespaces. Network tests mostly wait. Router
+ * tests start many daemons at once, which would delay the others. Busy tests need the whole machine.
  */
-const isMostlyIdle = (file: string): boolean =>
-  file.startsWith("test/speaker/network/") && !file.endsWith("-flood.e2e.ts");
+const WORKERS = { network: 4, routers: 2, busy: 1 } as const;
+
+function stageOf(file: string): keyof typeof WORKERS {
+  if (!file.startsWith("test/speaker/network/") || file.endsWith("-flood.e2e.ts")) return "busy";
+  return /\/bgp-(?!(bfd|faults)\.)/.test(file) ? "routers" : "network";
+}
 
 const folderGlobs = (folders: readonly string[]): string[] => folders.map((folder) => `test/${folder}/**`);
 
 /**
- * Returns the stages that `make test` runs before the lab: the checks with the full simulations, every `*.e2e.ts` that
- * creates its own network namespaces, the image build, and the guest tests, which run on a User Mode Linux kernel.
+ * Returns the stages that run before the lab: the checks, the end-to-end tests that need no lab, the image build, and
+ * the guest tests, which run on a User Mode Linux kernel.
  */
-function localStages(excludedFolders: readonly string[]): readonly Stage[] {
-  const files = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
-  const [idle = [], busy = []] = [true, false].map((isIdle) => files.filter((file) => isMostlyIdle(file) === isIdle));
+function localStages(depth: Depth, excludedFolders: readonly string[]): readonly Stage[] {
+  const all = globSync("test/!(e2e|guest)/**/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
+  const byStage = Map.groupBy<string, string>(depth === "full" ? all : MAIN_END_TO_END_TESTS, stageOf);
   const guest = globSync("test/guest/*.e2e.ts", { cwd: root, exclude: folderGlobs(excludedFolders) }).sort();
   return [
-    ...checkStages("full", excludedFolders),
-    jestStage("network", idle, ["--maxWorkers=2", TIMEOUT_OPTION], 30),
-    /** The tests that need the whole machine, and so run one at a time. */
-    jestStage("busy", busy, serialOptions, 30),
+    ...checkStages(depth, excludedFolders),
+    ...Object.entries(WORKERS).flatMap(([name, workers]) => {
+      const files = byStage.get(name);
+      return files === undefined ? [] : [jestStage(name, files, [`--maxWorkers=${workers}`, TIMEOUT_OPTION], 30)];
+    }),
     { name: "image", command: [process.execPath], files: ["scripts/image.ts"], limitMinutes: 10 },
     ...(guest.length > 0 ? [{ ...jestStage("guest", guest, serialOptions, 45), needs: "image" }] : []),
   ];
@@ -107,28 +97,26 @@ const FOLDER_PREFIX = "tests/";
 const TIMEOUT_OPTION = "--testTimeout=120000";
 const serialOptions = ["--runInBand", TIMEOUT_OPTION];
 
-/**
- * Returns the slow folders below test/ that are not among the selected tests. EXTENDED_TESTS lists the tests that `make
- * test-all` adds to `make test`.
- */
+/** Returns the slow folders below test/ that are not among the selected tests. */
 export function unselectedFolders(tests: readonly string[]): readonly string[] {
   const folders = Object.keys(EXTENDED_TESTS).filter((test) => test.startsWith(FOLDER_PREFIX) && !tests.includes(test));
   return folders.map((test) => test.slice(FOLDER_PREFIX.length));
 }
 
-/** Returns the stages of `make test`, given the names of the lab tests to run (lab-tests.ts). */
-export function testStages(tests: readonly string[]): readonly Stage[] {
-  return [...localStages(unselectedFolders(tests)), ...labStages(tests)];
+/** Returns the stages of `make test` or, given the tests of a slice, those of CI. */
+export function testStages(slice?: readonly string[]): readonly Stage[] {
+  const tests = slice === undefined ? Object.keys(DEFAULT_TESTS) : [...Object.keys(COMMIT_TESTS), ...slice];
+  return [...localStages(slice === undefined ? "main" : "full", unselectedFolders(tests)), ...labStages(tests)];
 }
 
 /** Returns the stages of `make test-all`. */
 export function allStages(): readonly Stage[] {
-  return [...localStages([]), ...allLabStages()];
+  return [...localStages("full", []), ...allLabStages()];
 }
 
 /** Each slice is a stage of its own, so that an interrupted run loses little. */
 export function allLabStages(): readonly Stage[] {
-  const groups = [Object.keys(DEFAULT_TESTS), ...splitIntoSlices(EXTENDED_TESTS, MAX_SLICE_SECONDS), RELEASE_TESTS];
+  const groups = [Object.keys(COMMIT_TESTS), ...splitIntoSlices(EXTENDED_TESTS, MAX_SLICE_SECONDS), RELEASE_TESTS];
   return groups.flatMap((tests, index) => labStages(tests, `-${index}`));
 }
 

@@ -1,7 +1,13 @@
 import { globSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { describe, expect, test } from "@jest/globals";
-import { DEFAULT_TESTS, EXTENDED_TESTS, REDUNDANT_ROWS, RELEASE_TESTS } from "../../scripts/testing/lab-tests.ts";
+import {
+  COMMIT_TESTS,
+  DEFAULT_TESTS,
+  EXTENDED_TESTS,
+  REDUNDANT_ROWS,
+  RELEASE_TESTS,
+} from "../../scripts/testing/lab-tests.ts";
 import { MAX_SLICE_SECONDS, selectSlice, splitIntoSlices } from "../../scripts/testing/slices.ts";
 import { allLabStages, root, unselectedFolders } from "../../scripts/testing/stages.ts";
 import { deadNodeRows } from "../bench/dead-node/rows.ts";
@@ -63,7 +69,7 @@ describe("the lab scenarios", () => {
       ...kubernetesVersions.slice(1).flatMap((version) => [`${version}/crds`, `${version}/smoke`]),
     ];
     const redundant = REDUNDANT_ROWS.map((name) => `matrix/${name}`);
-    const named = [...Object.keys(DEFAULT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS, ...redundant];
+    const named = [...Object.keys(COMMIT_TESTS), ...Object.keys(EXTENDED_TESTS), ...RELEASE_TESTS, ...redundant];
     expect(named.filter((name) => !name.startsWith("tests/")).sort()).toEqual(all.sort());
   });
 
@@ -77,8 +83,9 @@ describe("the lab scenarios", () => {
     expect(unselectedFolders(["smoke"]).map((folder) => `tests/${folder}`)).toEqual(folders);
   });
 
-  test("those run by `make test` take five minutes", () => {
-    expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(300);
+  test("those run by `make test` take three and a half minutes, and those for every commit five", () => {
+    expect(secondsOf(DEFAULT_TESTS)).toBeLessThanOrEqual(210);
+    expect(secondsOf(COMMIT_TESTS)).toBeLessThanOrEqual(300);
   });
 
   test("every other scenario is in one slice, and no slice exceeds the time limit", () => {
