@@ -4,6 +4,7 @@ import { delimiter, matchesGlob } from "node:path";
 import { runOrThrow, searchPath } from "../../test/lab/host/run.ts";
 import { missingForLab, missingForNetworkNamespaces, missingGo } from "../../test/lab/prerequisites.ts";
 import { findBrowser } from "../../test/lab/toolchain/browser.ts";
+import { debianMirror } from "../../test/lab/toolchain/debian-release.ts";
 import { ensurePackages, missingPackages } from "../../test/lab/toolchain/packages.ts";
 import { prepareToolchain } from "../../test/lab/toolchain/toolchain.ts";
 import { root } from "./stages.ts";
@@ -39,6 +40,7 @@ const labPrograms: Probe = () => {
   const names = missingPackages(searchPath.split(delimiter), existsSync).join(", ");
   return tries(`the packages ${names}`, () => ensurePackages(console.log))();
 };
+const mirror: Probe = () => (debianMirror() === undefined ? "a Debian mirror in the apt sources" : undefined);
 const network = [missingForNetworkNamespaces, labPrograms, addon];
 const lab = [missingForLab, labPrograms, addon];
 
@@ -56,11 +58,13 @@ export const REQUIREMENTS: Readonly<Record<string, readonly Probe[]>> = {
   "test/e2e/*.e2e.ts": [...lab, apt],
   "test/guest/*.e2e.ts": [...network, apt, kubernetes],
   "test/lab/toolchain/go-tools.e2e.ts": [missingGo],
+  "test/scripts/makefile.test.ts": [runs("make", "make", "--version")],
   "test/scripts/release/{audit,other-systems}.e2e.ts": [],
   "test/scripts/release/release.e2e.ts": [addon, apt],
   "test/scripts/release/platforms.e2e.ts": [...network, apt],
   "test/scripts/release/workflows.e2e.ts": [runs("micromamba", "micromamba", "--version")],
   "test/speaker/network/{bgp,dhcp}*.e2e.ts": [...network, apt],
+  "test/speaker/nftables/versions.e2e.ts": [...network, mirror],
   "test/**/*.e2e.ts": network,
 };
 
