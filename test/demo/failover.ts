@@ -5,6 +5,7 @@ import { countFailures } from "../bench/dead-node/requests.ts";
 import { untilRulesAreGone } from "../e2e/avoid-dead-nodes.ts";
 import { type Berth, target } from "../e2e/berth.ts";
 import { announcingNode } from "../e2e/move.ts";
+import type { ConnectClient } from "../lab/network/spawned.ts";
 import { curl, heading, log, show } from "./common.ts";
 
 /**
@@ -40,6 +41,11 @@ export async function failover(berth: Berth, address: string): Promise<void> {
   await berth.untilLeasesRenewed(Date.now());
   await clients.stop();
   await show(berth, "get", "vip");
+  reportRequests(client, beforeMs, afterMs);
+}
+
+/** Counts the client's requests since the cable was pulled, which happened between these Unix times. */
+export function reportRequests(client: ConnectClient, beforeMs: number, afterMs: number): void {
   const times = { beforeMs, afterMs, returnMs: Number.POSITIVE_INFINITY };
   const { sent, failed, failedInFlight, slow, slowestMs } = countFailures(client.results, times);
   const inFlight = failedInFlight > 0 ? ` (${failedInFlight} in flight when the cable was pulled)` : "";

@@ -2,20 +2,16 @@
  * A cluster without kubelets, on the network of network.ts: a real API server, and the controller and three speakers
  * from `make image`. DNAT rules stand in for kube-proxy until a test starts the real one.
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BerthError } from "../../lib/runtime/errors.ts";
-import { appDirectory, nativeRootFs, root } from "../../scripts/image/names.ts";
+import { appDirectory, nativeRootFs } from "../../scripts/image/names.ts";
 import { PROXY_PORT } from "../../speaker/eligibility/proxy-health.ts";
-import type { VipObject } from "../e2e/api-objects.ts";
 import { target } from "../e2e/berth.ts";
-import { manifest } from "../e2e/manifests.ts";
-import { controlPlanePrograms } from "../lab/cluster/control-plane.ts";
-import { createCredentials } from "../lab/cluster/credentials.ts";
-import { inNamespace, runOrThrow, waitFor, writeScript } from "../lab/host/run.ts";
+import { BareCluster, STARTUP } from "../lab/cluster/bare-cluster.ts";
+import { waitFor, writeScript } from "../lab/host/run.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
-import { outsideLink } from "../lab/plan.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
 import { prepareToolchain, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { removeNamespaces } from "../speaker/network/namespaces.ts";
@@ -36,7 +32,6 @@ import { BACKEND, clusterObjects } from "./objects.ts";
 import { logDir, startDaemon } from "./processes.ts";
 import { Guest, guestPackages, packagedProgram } from "./uml.ts";
 
-const STARTUP = { timeoutMs: 240_000, everyMs: 1000 };
 /** In the guest. */
 export const NFT_INPUT_PATH = "/run/nft-input";
 
@@ -47,11 +42,14 @@ function dnatRule(vip: string): string {
 
 export class GuestCluster {
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-guest-"));
-  readonly #kubeconfig = join(this.#directory, "kubeconfig");
   readonly #daemons: Spawned[] = [];
-  /** The launcher of Kubernetes' programs. */
-  #kubernetes = "";
+  #api: BareCluster | undefined;
   #guest: Guest | undefined;
+
+  get api(): BareCluster {
+    if (this.#api === undefined) throw new BerthError("internal", "the cluster has not been started");
+    return this.#api;
+  }
 
   get guest(): Guest {
     if (this.#guest === undefined) throw new BerthError("internal", "the guest has not been started");
@@ -65,7 +63,8 @@ export class GuestCluster {
     const log = progressLogger("guest");
     await ensurePackages(log);
     const packages = await guestPackages();
-    this.#kubernetes = (await prepareToolchain(log)).cluster;
+    const kubernetes = (await prepareToolchain(log)).cluster;
+    this.#api = new BareCluster({ plan, kubernetes, directory: this.#directory, namespace: namespaceOf("core") });
     rmSync(logDir, { recursive: true, force: true });
     mkdirSync(logDir, { recursive: true });
     log(`starting; logs are in ${logDir}`);
@@ -100,27 +99,11 @@ export class GuestCluster {
     return host === "n1" ? this.guest.shell(script) : shellOn(host, script);
   }
 
-  kubectl(args: readonly string[], input = ""): Promise<string> {
-    const flags = [`--kubeconfig=${this.#kubeconfig}`, `--cache-dir=${join(this.#directory, "kubectl")}`];
-    const argv = ["env", "NO_PROXY=*", this.#kubernetes, "kubectl", ...flags, ...args];
-    return runOrThrow(inNamespace(namespaceOf("core"), argv), { input, timeoutMs: 60_000 });
-  }
-
-  /** The status of each address's VirtualIP, in the given order. */
-  async statuses(addresses: readonly string[]): Promise<readonly VipObject["status"][]> {
-    const list = await this.kubectl(["get", "--raw", "/apis/berth.dev/v1alpha1/virtualips"]);
-    const { items } = JSON.parse(list) as { readonly items: readonly VipObject[] };
-    return addresses.map((address) => items.find(({ spec }) => spec.address === address)?.status);
-  }
-
   /** Replaces n1's kube-proxy, or its stand-in, with the real one in IPVS mode. */
   async startIpvsProxy({ strictArp }: { readonly strictArp: boolean }): Promise<void> {
     await this.guest.stop("kube-proxy");
     await this.guest.shell("iptables -t nat -F PREROUTING; ip6tables -t nat -F PREROUTING; modprobe -a ip_vs_rr dummy");
-    await this.guest.start("kube-proxy", [
-      ...[this.#kubernetes, "kube-proxy", `--kubeconfig=${this.#kubeconfig}`, "--hostname-override=n1"],
-      ...["--proxy-mode=ipvs", `--ipvs-strict-arp=${strictArp}`, "--conntrack-max-per-core=0"],
-    ]);
+    await this.guest.start("kube-proxy", [...this.api.proxyCommand("n1", "ipvs"), `--ipvs-strict-arp=${strictArp}`]);
   }
 
   /** Replaces n1's speaker with one that has avoidDeadNodes on. Its `nft` only appends its input to NFT_INPUT_PATH. */
@@ -140,20 +123,12 @@ export class GuestCluster {
 
   #berthCommand(program: "controller" | "speaker"): string[] {
     const script = join(nativeRootFs, appDirectory, `${program}.js`);
-    return [join(nativeRootFs, "usr/local/bin/node"), script, `--kubeconfig=${this.#kubeconfig}`];
+    return [join(nativeRootFs, "usr/local/bin/node"), script, this.api.kubeconfigFlag];
   }
 
   async #startControlPlane(): Promise<void> {
-    const paths = { pkiDir: join(this.#directory, "pki"), dataDir: this.#directory, kubeconfigPath: this.#kubeconfig };
-    await createCredentials(plan, paths);
-    const kubeconfig = readFileSync(this.#kubeconfig, "utf8");
-    writeFileSync(this.#kubeconfig, kubeconfig.replace(outsideLink.controlPlane, plan.controlPlane.ipv4));
-    for (const { name, argv } of controlPlanePrograms(plan, this.#kubernetes, paths).first)
-      await this.#startDaemon("core", name, argv);
-    await waitFor("the API server", () => this.kubectl(["get", "--raw", "/readyz"]), STARTUP);
-    await this.kubectl(["create", "-f", join(root, "crds")]);
-    const apply = () => this.kubectl(["apply", "--validate=false", "-f", "-"], manifest(...clusterObjects));
-    await waitFor("the API server to accept the objects", apply, STARTUP);
+    await this.api.start((name, argv) => this.#startDaemon("core", name, argv));
+    await this.api.apply(clusterObjects);
     await this.#startDaemon("core", "controller", this.#berthCommand("controller"));
   }
 

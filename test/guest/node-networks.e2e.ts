@@ -36,11 +36,14 @@ async function eventually(assertion: () => Promise<unknown>, timeoutMs = 90_000)
 }
 
 async function holders(vips: readonly string[]) {
-  return (await cluster.statuses(vips)).map((status) => ({ node: status?.holder?.node, epoch: status?.holder?.epoch }));
+  return (await cluster.api.statuses(vips)).map((status) => ({
+    node: status?.holder?.node,
+    epoch: status?.holder?.epoch,
+  }));
 }
 
 async function condition(vip: string, type: string) {
-  const [status] = await cluster.statuses([vip]);
+  const [status] = await cluster.api.statuses([vip]);
   return status?.conditions?.find((one) => one.type === type);
 }
 
@@ -58,7 +61,7 @@ async function expectRepliesFrom(nodes: readonly Host[], vips: readonly string[]
 }
 
 async function patchPools(l2: object, pools: readonly Segment[] = SEGMENTS): Promise<void> {
-  await cluster.kubectl(["patch", "ippool", ...pools, "--type=merge", "--patch", JSON.stringify({ spec: { l2 } })]);
+  await cluster.api.kubectl(["patch", "ippool", ...pools, "--type=merge", "--patch", JSON.stringify({ spec: { l2 } })]);
 }
 
 /** Makes one node the only candidate, and waits until it holds every address. */
@@ -260,7 +263,8 @@ test("kube-proxy in IPVS mode is reported without strictARP, and serves traffic 
 // This uses the kube-proxy of the previous test.
 test("with IPVS, avoidDeadNodes reports why it cannot work, writes no rules, and addresses still fail over", async () => {
   await cluster.startSteeringSpeaker();
-  const readWarnings = () => cluster.kubectl(["get", "events", "-A", "--field-selector=reason=NftablesUnavailable"]);
+  const readWarnings = () =>
+    cluster.api.kubectl(["get", "events", "-A", "--field-selector=reason=NftablesUnavailable"]);
   await eventually(async () => expect(await readWarnings()).toMatch(/avoidDeadNodes does not work: .* uses IPVS/));
 
   await moveTo("n2");
