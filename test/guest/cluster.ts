@@ -12,8 +12,9 @@ import { target } from "../e2e/berth.ts";
 import { BareCluster, STARTUP } from "../lab/cluster/bare-cluster.ts";
 import { waitFor, writeScript } from "../lab/host/run.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
+import { missingForNetworkNamespaces } from "../lab/prerequisites.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
-import { prepareToolchain, progressLogger } from "../lab/toolchain/toolchain.ts";
+import { prepareKubernetes, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { removeNamespaces } from "../speaker/network/namespaces.ts";
 import {
   apiAddressOf,
@@ -58,12 +59,13 @@ export class GuestCluster {
 
   /** Returns when all speakers are ready. Call `stop` even if this fails. */
   async start(): Promise<void> {
-    if (process.getuid?.() !== 0) throw new BerthError("os", "the guest tests need root to create network namespaces");
+    const missing = missingForNetworkNamespaces();
+    if (missing !== undefined) throw new BerthError("os", `the guest tests need ${missing}`);
     if (!existsSync(nativeRootFs)) throw new BerthError("not-found", `${nativeRootFs} is missing: run make image`);
     const log = progressLogger("guest");
     await ensurePackages(log);
     const packages = await guestPackages();
-    const kubernetes = (await prepareToolchain(log)).cluster;
+    const kubernetes = (await prepareKubernetes(log)).cluster;
     this.#api = new BareCluster({ plan, kubernetes, directory: this.#directory, namespace: namespaceOf("core") });
     rmSync(logDir, { recursive: true, force: true });
     mkdirSync(logDir, { recursive: true });

@@ -50,8 +50,10 @@ function missingCgroups(): string | undefined {
   return succeeds(["test", "-w", recordRoot]) ? undefined : `writable cgroups in ${recordRoot}`;
 }
 
+/** Since 1.21, Go downloads the newer version that a module requires. */
 export function missingGo(): string | undefined {
-  return succeeds(["go", "version"]) ? undefined : "Go 1.26 or newer on the PATH (https://go.dev/doc/install)";
+  const isUsable = succeeds(["sh", "-c", "go version | grep -Eq 'go1[.](2[1-9]|[3-9][0-9])'"]);
+  return isUsable ? undefined : "Go 1.26 or newer on the PATH (https://go.dev/doc/install)";
 }
 
 /** What is missing to start the lab. */

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "@jest/globals";
 import { longTest } from "../../long-test.ts";
-import { fetchPrograms, sums } from "./official.ts";
+import { fetchEtcd, fetchPrograms, sums } from "./official.ts";
 
 const names = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"];
 
@@ -48,7 +48,7 @@ describe("the official Kubernetes binaries", () => {
 
   const sumOf = (content: Uint8Array): string => createHash("sha512").update(content).digest("hex");
   const fetched = (path: string, sha512: string, slowSecondsMax = 20): Promise<void> =>
-    fetchPrograms({ url: `${base}${path}`, sha512, slowSecondsMax }, directory, () => {});
+    fetchPrograms({ url: `${base}${path}`, digest: `sha512:${sha512}`, slowSecondsMax }, directory, () => {});
   const leftOver = (): string[] => (existsSync(join(work, "cache")) ? readdirSync(join(work, "cache")) : []);
 
   test("run by name, with their arguments unchanged", async () => {
@@ -69,7 +69,7 @@ describe("the official Kubernetes binaries", () => {
     {
       what: "an archive with the wrong checksum",
       path: "/other",
-      because: /\/other does not have the SHA-512 sum/,
+      because: /\/other does not have the published checksum/,
     },
     {
       what: "an archive that lacks a program",
@@ -88,6 +88,18 @@ describe("the official Kubernetes binaries", () => {
     const sum = content === undefined || path === "/other" ? sumOf(Buffer.from("another")) : sumOf(content);
     await expect(fetched(path, sum)).rejects.toThrow(because);
     expect(leftOver()).toEqual([]);
+  });
+
+  test("are joined by etcd's release, but only with the right checksum", async () => {
+    mkdirSync(join(work, "etcd-v3"));
+    writeFileSync(join(work, "etcd-v3/etcd"), "#!/bin/sh\necho etcd\n", { mode: 0o755 });
+    const archive = execFileSync("tar", ["-cz", "-C", work, "etcd-v3"]);
+    answers["/etcd"] = (response) => response.end(archive);
+    const fetchWith = (sum: string) => fetchEtcd({ url: `${base}/etcd`, digest: `sha256:${sum}` }, directory, () => {});
+    await expect(fetchWith("0")).rejects.toThrow("does not have the published checksum");
+    const etcd = await fetchWith(createHash("sha256").update(archive).digest("hex"));
+    expect(execFileSync(etcd, { encoding: "utf8" })).toBe("etcd\n");
+    rmSync(directory, { recursive: true });
   });
 
   longTest("gives up on a download that stalls", async () => {

@@ -10,6 +10,7 @@ import { pauseImage } from "../cluster/node-config.ts";
 import { run, runOrThrow } from "../host/run.ts";
 import { cacheDir, sourceDir } from "../paths.ts";
 import { type KubernetesVersion, kubernetesVersions } from "../plan.ts";
+import { missingGo } from "../prerequisites.ts";
 import { type ArchivedImage, type ArchiveFile, dockerArchive } from "./archive.ts";
 import { condaSource, firstAvailable, prebuiltKubernetes, type Source } from "./prebuilt.ts";
 
@@ -85,14 +86,9 @@ function sourcesOf({ directory, dependencies }: Module): Map<string, Uint8Array>
 }
 
 async function goVersion(): Promise<string> {
-  const version = await run(["go", "version"]);
-  if (version.code !== 0) {
-    throw new BerthError(
-      "os",
-      "the lab needs Go (1.26 or newer) on the PATH to build its test tools: https://go.dev/doc/install",
-    );
-  }
-  return version.stdout.trim();
+  const missing = missingGo();
+  if (missing !== undefined) throw new BerthError("os", `compiling needs ${missing}`);
+  return (await runOrThrow(["go", "version"])).trim();
 }
 
 function cachePath(module: Module, version: string): string {
@@ -178,15 +174,15 @@ export async function goDependency(directory: string, name: string): Promise<{ p
   return { path: module.Dir, version: module.Version };
 }
 
-function compiledSource(module: Module, version: string, log: LogProgress): Source {
-  const cached = existsSync(cachePath(module, version));
-  return { name: "Go source", cached, obtain: () => build(module, version, log) };
+async function compiledSource(module: Module, log: LogProgress): Promise<Source> {
+  const cached = missingGo() === undefined && existsSync(cachePath(module, await goVersion()));
+  return { name: "Go source", cached, obtain: async () => build(module, await goVersion(), log) };
 }
 
 /** The path of a program from conda-forge, or else compiled from the Go module of the same name in this folder. */
 async function thirdPartyProgram(name: string, condaPackage: string, log: LogProgress): Promise<string> {
   const module = { ...toolsModule, directory: join(sourceDir, "go", name), output: name, program: "tool" };
-  const sources = [condaSource(condaPackage, name, log), compiledSource(module, await goVersion(), log)];
+  const sources = [condaSource(condaPackage, name, log), await compiledSource(module, log)];
   return (await firstAvailable(name, sources, log)).path;
 }
 
@@ -241,21 +237,32 @@ export interface Toolchain {
   readonly kine?: string;
 }
 
+/** Downloads Kubernetes and etcd unless they are cached. It needs Go only to compile them if every download fails. */
+export async function prepareKubernetes(
+  log: LogProgress,
+  requested?: KubernetesVersion,
+): Promise<Pick<Toolchain, "cluster" | "description">> {
+  const version = requested ?? kubernetesVersions[0];
+  const sources = [
+    ...prebuiltKubernetes(requested, releases[version], log),
+    await compiledSource(clusterModule(version), log),
+  ];
+  const { path: cluster, source } = await firstAvailable("Kubernetes", sources, log);
+  const description = `${(await runOrThrow([cluster, "kubelet", "--version"])).trim()} from ${source}`;
+  log(description);
+  return { cluster, description };
+}
+
 /**
  * Builds or downloads everything that the lab runs, unless it is cached. Throws BerthError "os" with the compiler's
  * output on failure.
  */
 export async function prepareToolchain(log: LogProgress, requested?: KubernetesVersion): Promise<Toolchain> {
   const version = await goVersion();
-  const kubernetes = requested ?? kubernetesVersions[0];
-  const sources = [
-    ...prebuiltKubernetes(requested, releases[kubernetes], log),
-    compiledSource(clusterModule(kubernetes), version, log),
-  ];
   // Download and compile in parallel, and wait for both even if one fails.
-  const work = [firstAvailable("Kubernetes", sources, log), build(toolsModule, version, log)] as const;
+  const work = [prepareKubernetes(log, requested), build(toolsModule, version, log)] as const;
   await Promise.allSettled(work);
-  const [{ path: cluster, source }, tools] = await Promise.all(work);
+  const [kubernetes, tools] = await Promise.all(work);
   const toolImages = [
     { name: pauseImage, entrypoint: ["/tools", "pause"] },
     { name: backendImage, entrypoint: ["/tools", "backend"], user: "65532:65532" },
@@ -268,7 +275,5 @@ export async function prepareToolchain(log: LogProgress, requested?: KubernetesV
     mode: 0o755,
   }));
   const images = await archiveOf(tools, toolImages, scripts);
-  const description = `${(await runOrThrow([cluster, "kubelet", "--version"])).trim()} from ${source}`;
-  log(description);
-  return { cluster, description, tools, images };
+  return { ...kubernetes, tools, images };
 }
