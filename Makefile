@@ -41,14 +41,13 @@ test: deps ## Run check, all simulations, network interface tests and the main e
 test-all: deps ## Run all tests, including every end-to-end test, before a release; resumes on the same commit; MINUTES=n runs a part (needs root)
 	@$(NODE) scripts/test.ts all $(MINUTES)
 
-conformance: image ## Run the upstream Kubernetes load balancer tests in the lab; ONLY=words filters by name (needs root)
+conformance: deps ## Run the upstream Kubernetes load balancer tests in the lab; ONLY=words filters by name (needs root)
 	@$(NODE) test/conformance/conformance.ts "$(ONLY)"
 
 sim: deps ## Simulate speakers under random faults; options: SEED=1 RUNS=1000 NODES=3 FAULTS=8 OUTAGES=20 STALLS=20 ADDRESSES=2 LEASE_SECONDS=10
 	@SEED="$(SEED)" RUNS="$(RUNS)" NODES="$(NODES)" FAULTS="$(FAULTS)" OUTAGES="$(OUTAGES)" $(NODE) test/sim/cli.ts
 
 bench: deps ## Run benchmarks and print JSON lines; ONLY=name filters by name or prefix (needs root)
-	@$(NODE) scripts/image.ts >&2
 	@$(NODE) test/bench/bench.ts "$(ONLY)"
 
 format: deps ## Format the source code and apply safe lint fixes

@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { runMain } from "../test/lab/host/main.ts";
 import { root } from "./image/names.ts";
 import { platformNames } from "./image/platform.ts";
 import { preparePlatforms } from "./image/tools.ts";
@@ -38,4 +39,4 @@ async function main(version = "", image = "", platformList = "", downloadUrl = "
   }
 }
 
-await main(...process.argv.slice(2));
+await runMain(() => main(...process.argv.slice(2)));

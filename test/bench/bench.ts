@@ -7,6 +7,9 @@
  * BGP and `versus/` figures have their own. A soak test lasts as long as its name says, so it runs only when it is
  * named exactly.
  */
+import { BerthError } from "../../lib/runtime/errors.ts";
+import { buildImage, runMain } from "../lab/host/main.ts";
+import { missingForLab, refuseIfMissing } from "../lab/prerequisites.ts";
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { apiServerDeathNames, measureApiServerDeath } from "./api-server-death.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
@@ -41,11 +44,10 @@ const ALLOCATIONS: readonly (readonly [string, OtherPools])[] = [
 const figures: readonly Figure[] = [...memoryFigures, deleteFigure, ...failoverFigures];
 
 const START = "lab/warm";
+const unprivilegedNames = [...ALLOCATIONS.map(([name]) => name), ...bgpScaleNames, ...speakerScaleNames];
 const allNames: readonly string[] = [
   START,
-  ...ALLOCATIONS.map(([name]) => name),
-  ...bgpScaleNames,
-  ...speakerScaleNames,
+  ...unprivilegedNames,
   ...responderNames,
   ...burstNames,
   ...apiScaleNames,
@@ -61,14 +63,26 @@ const allNames: readonly string[] = [
   ...versusNames,
 ];
 
+/** Checks that the machine can measure these figures, and then builds the image if they use it. */
+function prepare(names: readonly string[]): void {
+  const privileged = names.find((name) => !unprivilegedNames.includes(name));
+  if (privileged === undefined) return;
+  refuseIfMissing(`the benchmark ${privileged}`, missingForLab());
+  buildImage();
+}
+
 async function main(only: string): Promise<void> {
   const soak = soakFigure(only);
-  if (soak !== undefined) return measureInLab([soak], false);
+  if (soak !== undefined) {
+    prepare([only]);
+    return measureInLab([soak], false);
+  }
   const chosen = new Set(namesFor(only, allNames));
   if (chosen.size === 0) {
     const names = [...allNames, "soak/60m (or any other number of minutes)"];
-    throw new Error(`no figure name starts with "${only}". Available: ${names.join(", ")}`);
+    throw new BerthError("bad-flag", `no figure name starts with "${only}". Available: ${names.join(", ")}`);
   }
+  prepare([...chosen]);
   for (const [name, others] of ALLOCATIONS)
     if (chosen.has(name)) console.log(formatFigure({ name, unit: "us", ...measureAllocation(5_000, others) }));
   measureBgpScale(chosen);
@@ -101,4 +115,4 @@ async function measureInLab(wanted: readonly Figure[], wantsStart: boolean): Pro
   });
 }
 
-await main(process.argv[2] ?? "");
+await runMain(() => main(process.argv[2] ?? ""));

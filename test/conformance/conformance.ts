@@ -5,12 +5,15 @@
  */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { root } from "../../scripts/image/names.ts";
 import { Berth } from "../e2e/berth.ts";
 import { pool } from "../e2e/manifests.ts";
+import { buildImage, runMain } from "../lab/host/main.ts";
 import { runOrThrow } from "../lab/host/run.ts";
 import { type Lab, startLab } from "../lab/lab.ts";
 import { defaultOptions, planLab } from "../lab/plan.ts";
+import { missingForLab, refuseIfMissing } from "../lab/prerequisites.ts";
 import { preparePrograms } from "./programs.ts";
 
 /** This spec requires a finalizer on the Service, which would make an uninstall hang. */
@@ -89,12 +92,15 @@ async function passes(lab: Lab, specs: string, name: string, number: number): Pr
 }
 
 async function main(only: string): Promise<void> {
+  refuseIfMissing("make conformance", missingForLab());
+  buildImage();
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { recursive: true });
   const programs = await preparePrograms(directory, console.error);
   const all = await listSpecs(programs.specs);
   const names = all.filter((name) => name.includes(only));
-  if (names.length === 0) throw new Error(`no spec has "${only}" in its name. Available:\n${all.join("\n")}`);
+  if (names.length === 0)
+    throw new BerthError("bad-flag", `no spec has "${only}" in its name. Available:\n${all.join("\n")}`);
   const clusterDns = [planLab(defaultOptions).controlPlane.ipv4];
   // One spec tries the health check port on every node address, but kube-proxy serves it only in the Service's family.
   const lab = await startLab({ dualStackNodes: false, clusterDns });
@@ -122,4 +128,4 @@ async function main(only: string): Promise<void> {
   if (failed.some((name) => !name.includes(EXPECTED_FAILURE))) process.exitCode = 1;
 }
 
-await main(process.argv[2] ?? "");
+await runMain(() => main(process.argv[2] ?? ""));

@@ -12,7 +12,7 @@ import { target } from "../e2e/berth.ts";
 import { BareCluster, STARTUP } from "../lab/cluster/bare-cluster.ts";
 import { waitFor, writeScript } from "../lab/host/run.ts";
 import type { Spawned } from "../lab/network/spawned.ts";
-import { missingForNetworkNamespaces } from "../lab/prerequisites.ts";
+import { missingForNetworkNamespaces, refuseIfMissing } from "../lab/prerequisites.ts";
 import { ensurePackages } from "../lab/toolchain/packages.ts";
 import { prepareKubernetes, progressLogger } from "../lab/toolchain/toolchain.ts";
 import { removeNamespaces } from "../speaker/network/namespaces.ts";
@@ -59,8 +59,7 @@ export class GuestCluster {
 
   /** Returns when all speakers are ready. Call `stop` even if this fails. */
   async start(): Promise<void> {
-    const missing = missingForNetworkNamespaces();
-    if (missing !== undefined) throw new BerthError("os", `the guest tests need ${missing}`);
+    refuseIfMissing("the guest", missingForNetworkNamespaces());
     if (!existsSync(nativeRootFs)) throw new BerthError("not-found", `${nativeRootFs} is missing: run make image`);
     const log = progressLogger("guest");
     await ensurePackages(log);

@@ -1,8 +1,10 @@
 import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { inNamespace, searchPath } from "./host/run.ts";
 import { attach, type Lab, startLab, stopLab } from "./lab.ts";
+import { runDir } from "./paths.ts";
 import {
   type Datastore,
   datastores,
@@ -11,6 +13,7 @@ import {
   kubernetesVersions,
   type ProxyMode,
 } from "./plan.ts";
+import { missingForNetworkNamespaces, refuseIfMissing } from "./prerequisites.ts";
 import { deadPrograms } from "./start.ts";
 import { ownershipOf, readState } from "./state.ts";
 
@@ -77,6 +80,13 @@ async function up(flags: UpFlags): Promise<void> {
   console.log(`The lab is running.\n${describe(lab)}`);
 }
 
+async function down(): Promise<void> {
+  const missing = missingForNetworkNamespaces();
+  if (missing !== undefined && !existsSync(runDir)) return console.log("No lab is running.");
+  refuseIfMissing("stopping the lab", missing);
+  await stopLab();
+}
+
 function statusText(): string {
   const state = readState();
   const ownership = ownershipOf(state);
@@ -113,7 +123,7 @@ program
   )
   .option("--no-taint", "make n1 a plain node, without the control-plane label and taint")
   .action(up);
-program.command("down").description("stop the lab and clean up").action(stopLab);
+program.command("down").description("stop the lab and clean up").action(down);
 program
   .command("status")
   .description("show whether a lab is running, and how to use it")

@@ -4,11 +4,17 @@
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { chooseCgroups } from "./host/cgroups.ts";
 import { findProgram, searchPath } from "./host/run.ts";
 
 /** A command prefix. The command becomes root and PID 1 of new namespaces, and all its processes end with it. */
 export const IN_USER_NAMESPACE = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"];
+
+/** Throws BerthError "os" if a probe found something missing. */
+export function refuseIfMissing(subject: string, missing: string | undefined): void {
+  if (missing !== undefined) throw new BerthError("os", `${subject} needs ${missing}`);
+}
 
 function succeeds([program = "", ...args]: readonly string[]): boolean {
   const env = { ...process.env, PATH: searchPath };

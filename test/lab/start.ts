@@ -40,7 +40,7 @@ import {
   runDir,
 } from "./paths.ts";
 import { type LabNode, type LabOptions, planLab } from "./plan.ts";
-import { missingForLab } from "./prerequisites.ts";
+import { missingForLab, refuseIfMissing } from "./prerequisites.ts";
 import { bootId, type LabState, readState, refuseWhenUp, withLock, writeState } from "./state.ts";
 import { cniPlugins, ensurePackages } from "./toolchain/packages.ts";
 import { kineProgram, type LogProgress, prepareToolchain, type Toolchain } from "./toolchain/toolchain.ts";
@@ -246,8 +246,7 @@ interface StartOptions extends LabOptions {
 export function startState(options: StartOptions): Promise<LabState> {
   const { keep, log, ...labOptions } = options;
   const plan = planLab(labOptions);
-  const missing = missingForLab();
-  if (missing !== undefined) throw new BerthError("os", `the lab needs ${missing}`);
+  refuseIfMissing("the lab", missingForLab());
   return withLock(async () => {
     refuseWhenUp(readState());
     reportBridgeNetfilter(log);

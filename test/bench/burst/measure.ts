@@ -17,7 +17,6 @@ export function measureBurst(wanted: ReadonlySet<string>): Promise<void> {
 
 /** Runs a program in a new network namespace. Its first argument is the lab's Kubernetes binary. */
 export async function runInNamespace(program: URL, programArgs: readonly string[]): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("this benchmark needs root to create a network namespace");
   const { cluster } = await prepareToolchain(progressLogger("bench"));
   const inside = fileURLToPath(program);
   // The namespace is unnamed, so it disappears with its last process, and each process dies with its parent. The

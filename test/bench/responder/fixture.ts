@@ -9,6 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { BerthError } from "../../../lib/runtime/errors.ts";
 import { appDirectory, imageEnvironment, nativeRootFs } from "../../../scripts/image/names.ts";
 import { berthNamespace } from "../../e2e/berth.ts";
 import { inNamespace, run, runOrThrow, waitFor } from "../../lab/host/run.ts";
@@ -45,8 +46,7 @@ export function inGeneratorNamespace(argv: readonly string[]): readonly string[]
 
 /** Creates the three namespaces and their links, after removing what a killed run left behind. */
 export async function buildNamespaces(): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error("the responder benchmark needs root to create network namespaces");
-  if (availableParallelism() < 2) throw new Error("the responder benchmark needs at least two CPUs");
+  if (availableParallelism() < 2) throw new BerthError("os", "the responder benchmark needs at least two CPUs");
   await removeNamespaces();
   for (const ns of [NODE_NS, GENERATOR_NS, KERNEL_NS]) {
     await ip("netns", "add", ns);
