@@ -68,5 +68,5 @@ lab-up: deps ## Start the lab, a real cluster in local network namespaces (needs
 lab-down: deps ## Stop the lab and remove everything it created (needs root)
 	@$(NODE) test/lab/cli.ts down
 
-demo: image ## Start a real cluster, disconnect its only server and count the failed requests; MODE=bgp adds a BGP router, MODE=dhcp a DHCP server (needs root)
+demo: deps ## Show a failover in the fullest cluster that this machine permits; with root and Go, MODE=bgp adds a BGP router, MODE=dhcp a DHCP server
 	@$(NODE) test/demo/demo.ts "$(MODE)"

@@ -121,6 +121,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "tests/sim/long-runs": 200,
   /** VLANs, bonds and IPVS on a User Mode Linux kernel. */
   "tests/guest": 400,
+  /** `make demo` without root, capabilities or Go. */
+  "tests/demo": 150,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */

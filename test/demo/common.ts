@@ -15,7 +15,7 @@ export function heading(text: string): void {
   console.log(`\n── ${text}`);
 }
 
-export async function show(berth: Berth, ...args: readonly string[]): Promise<void> {
+export async function show(berth: Pick<Berth, "kubectl">, ...args: readonly string[]): Promise<void> {
   console.log(`$ kubectl ${args.join(" ")}`);
   console.log((await berth.kubectl(...args)).trimEnd());
 }

@@ -8,8 +8,10 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { chooseCgroups } from "./host/cgroups.ts";
 import { findProgram, searchPath } from "./host/run.ts";
 
-/** A command prefix. The command becomes root and PID 1 of new namespaces, and all its processes end with it. */
-export const IN_USER_NAMESPACE = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"];
+/** A command prefix. The command becomes PID 1 of new namespaces, and all its processes and mounts end with it. */
+export const IN_NEW_NAMESPACES = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"];
+/** The same without privileges. */
+export const IN_USER_NAMESPACE = [...IN_NEW_NAMESPACES, "--map-root-user"];
 
 /** Throws BerthError "os" if a probe found something missing. */
 export function refuseIfMissing(subject: string, missing: string | undefined): void {
@@ -21,10 +23,9 @@ function succeeds([program = "", ...args]: readonly string[]): boolean {
   return spawnSync(program, args, { env, stdio: "ignore", timeout: 30_000 }).status === 0;
 }
 
-function missingPlatform(): string | undefined {
+export function missingPlatform(): string | undefined {
   if (process.platform !== "linux") return "Linux";
-  if (!["unshare", "nsenter", "setpriv", "mount"].every(findProgram)) return "util-linux";
-  return ["ip", "apt-get"].some(findProgram) ? undefined : "iproute2";
+  return ["unshare", "nsenter", "setpriv", "mount"].every(findProgram) ? undefined : "util-linux";
 }
 
 /** Tries to build a network in the temporary network and mount namespaces that `unshare` creates. */
@@ -34,9 +35,9 @@ function missingInside(unshare: readonly string[], privilege: string): string | 
   if (!permits("mount -n -t tmpfs tmpfs /run")) return privilege;
   // If `ip` is missing, the lab downloads it later.
   if (findProgram("ip") !== undefined) {
-    if (!permits("ip link set lo up")) return privilege;
+    if (!permits("mount -n -t tmpfs tmpfs /run; ip netns add probe; ip -n probe link set lo up")) return privilege;
     if (!permits("ip link add type veth; ip link add type bridge")) return "the kernel modules veth and bridge";
-  }
+  } else if (findProgram("apt-get") === undefined) return "iproute2";
   return permits("echo 1 >/proc/sys/net/ipv4/ip_forward") ? undefined : "a writable /proc/sys (a privileged container)";
 }
 
@@ -44,8 +45,7 @@ function missingInside(unshare: readonly string[], privilege: string): string | 
 export function missingForNetworkNamespaces(): string | undefined {
   const privilege = "root with CAP_SYS_ADMIN and CAP_NET_ADMIN";
   return (
-    missingPlatform() ??
-    (succeeds(["test", "-w", "/run"]) ? missingInside(["unshare", "--net", "--mount"], privilege) : privilege)
+    missingPlatform() ?? (succeeds(["test", "-w", "/run"]) ? missingInside(IN_NEW_NAMESPACES, privilege) : privilege)
   );
 }
 

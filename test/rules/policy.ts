@@ -192,7 +192,7 @@ export const entryPoints: readonly string[] = [
   "test/controller/mutation/setup.ts",
   "test/jest-environment.ts",
   "test/lab/jest-{setup,teardown}.ts",
-  "test/demo/{demo,pictures}.ts",
+  "test/demo/{demo,pictures,namespaces,http-agent}.ts",
   "test/conformance/conformance.ts",
   "test/bench/bench.ts",
   "test/bench/scale/speaker-process.ts",

@@ -4,7 +4,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
 
 export const REQUESTS_PER_SECOND = 50;
-const REQUEST_TIMEOUT_MS = 10_000;
+export const REQUEST_TIMEOUT_MS = 10_000;
 
 export class Clients {
   readonly #lab: Lab;

@@ -6,12 +6,12 @@ import type { VipObject } from "../../e2e/api-objects.ts";
 import { manifest } from "../../e2e/manifests.ts";
 import { inNamespace, runOrThrow, waitFor } from "../host/run.ts";
 import { apiPort, type LabPlan, outsideLink } from "../plan.ts";
-import { controlPlanePrograms } from "./control-plane.ts";
+import { controlPlanePrograms, type Listeners } from "./control-plane.ts";
 import { createCredentials } from "./credentials.ts";
 
 export const STARTUP = { timeoutMs: 240_000, everyMs: 1000 };
 
-interface BareClusterOptions {
+export interface BareClusterOptions {
   readonly plan: LabPlan;
   /** The launcher of Kubernetes' programs. */
   readonly kubernetes: string;
@@ -19,6 +19,8 @@ interface BareClusterOptions {
   readonly directory: string;
   /** The control plane's network namespace, unless it is this process's. */
   readonly namespace?: string;
+  /** By default, the lab's address and ports. */
+  readonly listeners?: Listeners;
 }
 
 export class BareCluster {
@@ -34,13 +36,14 @@ export class BareCluster {
 
   /** @param startDaemon Starts a program in the control plane's namespace. The caller stops it. */
   async start(startDaemon: (name: string, argv: readonly string[]) => unknown): Promise<void> {
-    const { plan, kubernetes, directory } = this.#options;
+    const { plan, kubernetes, directory, listeners } = this.#options;
     const paths = { pkiDir: join(directory, "pki"), dataDir: directory, kubeconfigPath: this.#kubeconfigPath };
     await createCredentials(plan, paths);
-    const server = `${plan.controlPlane.ipv4}:${apiPort}`;
+    const server = `${listeners?.apiAddress ?? plan.controlPlane.ipv4}:${listeners?.apiPort ?? apiPort}`;
     const kubeconfig = readFileSync(this.#kubeconfigPath, "utf8");
     writeFileSync(this.#kubeconfigPath, kubeconfig.replace(`${outsideLink.controlPlane}:${apiPort}`, server));
-    for (const { name, argv } of controlPlanePrograms(plan, kubernetes, paths).first) await startDaemon(name, argv);
+    for (const { name, argv } of controlPlanePrograms(plan, kubernetes, paths, undefined, listeners).first)
+      await startDaemon(name, argv);
     await waitFor("the API server", () => this.kubectl(["get", "--raw", "/readyz"]), STARTUP);
     await this.kubectl(["create", "-f", join(root, "crds")]);
   }

@@ -12,9 +12,26 @@ const ETCD_TIMERS = ["--heartbeat-interval=500", "--election-timeout=5000"];
 /** With leader election, these programs exit when they cannot renew their Lease. They also die with the loop. */
 const RESTART_ON_EXIT = ["sh", "-c", 'while :; do setpriv --pdeathsig KILL "$@"; sleep 2; done', "sh"];
 
-function etcd(plan: LabPlan, host: LabHost, { dataDir }: ClusterPaths): string[] {
-  const client = "http://127.0.0.1:2379";
-  const peerOf = ({ ipv4 }: LabHost): string => `http://${plan.servers.length > 1 ? ipv4 : "127.0.0.1"}:2380`;
+/** Where the API server and etcd listen. */
+export interface Listeners {
+  readonly apiAddress: string;
+  readonly apiPort: number;
+  readonly etcdPort: number;
+  readonly etcdPeerPort: number;
+}
+
+/** "::" binds all addresses of the control plane's network namespace, not the host's. */
+const LAB_LISTENERS: Listeners = { apiAddress: "::", apiPort, etcdPort: 2379, etcdPeerPort: 2380 };
+
+function etcd(
+  plan: LabPlan,
+  host: LabHost,
+  { dataDir }: ClusterPaths,
+  { etcdPort, etcdPeerPort }: Listeners,
+): string[] {
+  const client = `http://127.0.0.1:${etcdPort}`;
+  const peerOf = ({ ipv4 }: LabHost): string =>
+    `http://${plan.servers.length > 1 ? ipv4 : "127.0.0.1"}:${etcdPeerPort}`;
   const members = (plan.servers.length > 0 ? plan.servers : [host]).map((one) => `${one.name}=${peerOf(one)}`);
   return [
     ...["etcd", `--name=${host.name}`, `--data-dir=${join(dataDir, programName("etcd", host))}`],
@@ -39,12 +56,12 @@ function programName(program: string, host: LabHost): string {
   return host.kind === "node" ? `${program}-${host.name}` : program;
 }
 
-function apiServer(host: LabHost, { pkiDir }: ClusterPaths): string[] {
+function apiServer(host: LabHost, { pkiDir }: ClusterPaths, listeners: Listeners): string[] {
   const pki = (file: string): string => join(pkiDir, file);
   return [
-    ...["kube-apiserver", "--etcd-servers=http://127.0.0.1:2379"],
-    // This binds all addresses of the control plane's network namespace, not the host's.
-    ...["--bind-address=::", `--secure-port=${apiPort}`, `--advertise-address=${host.ipv4}`],
+    ...["kube-apiserver", `--etcd-servers=http://127.0.0.1:${listeners.etcdPort}`],
+    ...[`--bind-address=${listeners.apiAddress}`, `--secure-port=${listeners.apiPort}`],
+    `--advertise-address=${host.ipv4}`,
     ...[`--tls-cert-file=${pki("apiserver.crt")}`, `--tls-private-key-file=${pki("apiserver.key")}`],
     ...[`--client-ca-file=${pki("ca.crt")}`, "--authorization-mode=Node,RBAC"],
     ...["--enable-admission-plugins=NodeRestriction", "--allow-privileged"],
@@ -84,6 +101,7 @@ export function controlPlanePrograms(
   binary: string,
   paths: ClusterPaths = labPaths,
   kine?: string,
+  listeners = LAB_LISTENERS,
 ): { first: ProgramSpec[]; second: ProgramSpec[] } {
   const hosts = plan.servers.length > 0 ? plan.servers : [plan.controlPlane];
   const electsLeaders = hosts.length > 1;
@@ -93,8 +111,8 @@ export function controlPlanePrograms(
     argv: [...wrapper, binary, ...argv],
   });
   const datastore = (host: LabHost): ProgramSpec =>
-    kine === undefined ? spec(host, etcd(plan, host, paths)) : kineProgram(kine, host, paths);
-  const first = hosts.flatMap((host) => [datastore(host), spec(host, apiServer(host, paths))]);
+    kine === undefined ? spec(host, etcd(plan, host, paths, listeners)) : kineProgram(kine, host, paths);
+  const first = hosts.flatMap((host) => [datastore(host), spec(host, apiServer(host, paths, listeners))]);
   const second = hosts.flatMap((host) =>
     [controllerManager(paths), scheduler(paths)].map((argv) =>
       spec(host, [...argv, `--leader-elect=${electsLeaders}`], electsLeaders ? RESTART_ON_EXIT : []),
