@@ -14,18 +14,25 @@ import { findOnPath, run } from "./tools.ts";
 export const engines = ["docker", "podman", "buildah"] as const;
 type Engine = (typeof engines)[number];
 
-/** Throws if the engine cannot be used. A client is often installed while its daemon or virtual machine is off. */
-export function requireEngine(engine: Engine): void {
+/**
+ * Returns the build flags that this engine needs, or throws if it cannot be used. A client is often installed while its
+ * daemon or virtual machine is off.
+ */
+export function probeEngine(engine: Engine): readonly string[] {
   if (findOnPath(engine) === undefined) throw new BerthError("os", "not installed");
-  const { status, stderr, error } = spawnSync(engine, ["info"], { encoding: "utf8", timeout: 60_000 });
+  const { status, stdout, stderr, error } = spawnSync(engine, ["info"], { encoding: "utf8", timeout: 60_000 });
   if (status !== 0) throw new BerthError("os", error?.message ?? stderr.trim().replaceAll(/\n+/g, " "));
+  // Buildah 1.28 and Podman 4.3 do not set BUILDPLATFORM for FROM, and reject the Dockerfile's default. Only Buildah and
+  // Podman print this field, also where `docker` is a wrapper for Podman.
+  const [, architecture] = /^\s*"?arch"?: "?(\w+)/m.exec(stdout) ?? [];
+  return architecture === undefined ? [] : [`--build-arg=BUILDPLATFORM=linux/${architecture}`];
 }
 
 /** Writes `installArchivePath`, and shows the engine's progress. Throws if the engine fails. */
-export function buildInContainer(engine: Engine, platformList: string): void {
+export function buildInContainer(engine: Engine, engineFlags: readonly string[], platformList: string): void {
   const build = (...flags: readonly string[]): void => {
-    const args = ["build", "--force-rm", "--target=archive", `--build-arg=PLATFORMS=${platformList}`, ...flags, root];
-    if (spawnSync(engine, args, { stdio: "inherit" }).status !== 0)
+    const args = ["build", "--force-rm", "--target=archive", `--build-arg=PLATFORMS=${platformList}`];
+    if (spawnSync(engine, [...args, ...engineFlags, ...flags, root], { stdio: "inherit" }).status !== 0)
       throw new BerthError("os", "the build failed (see its output above)");
   };
   mkdirSync(imageDirectory, { recursive: true });

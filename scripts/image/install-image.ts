@@ -2,7 +2,7 @@
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { nativeAddonPaths } from "./app.ts";
 import { writeArchive } from "./archive.ts";
-import { buildInContainer, engines, requireEngine } from "./container.ts";
+import { buildInContainer, engines, probeEngine } from "./container.ts";
 import { prepareCrossBuild } from "./cross.ts";
 import { installArchivePath, localRepository, packageVersion } from "./names.ts";
 import { fetchNft } from "./nft.ts";
@@ -56,9 +56,9 @@ function buildWithAnyEngine(platformList: string, reason: string): void {
   ];
   for (const engine of engines) {
     try {
-      requireEngine(engine);
+      const flags = probeEngine(engine);
       console.log(`Building with ${engine}, because the image cannot be built without a container: ${reason}`);
-      buildInContainer(engine, platformList);
+      buildInContainer(engine, flags, platformList);
       return;
     } catch (thrown) {
       lines.push(`  ${engine}: ${BerthError.from(thrown).message}`);
