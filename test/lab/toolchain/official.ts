@@ -111,6 +111,7 @@ async function isUsableEtcd(...command: readonly string[]): Promise<boolean> {
 async function obtainEtcd(log: LogProgress): Promise<string> {
   const installed = findProgram("etcd");
   if (installed !== undefined && (await isUsableEtcd(installed))) return installed;
+  log("downloading etcd");
   try {
     const packaged = join(await unpackedPackages("etcd-server"), "usr/bin/etcd");
     if (await isUsableEtcd(packaged)) return packaged;
