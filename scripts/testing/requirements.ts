@@ -2,7 +2,12 @@
 import { existsSync } from "node:fs";
 import { delimiter, matchesGlob } from "node:path";
 import { runOrThrow, searchPath } from "../../test/lab/host/run.ts";
-import { missingForLab, missingForNetworkNamespaces, missingGo } from "../../test/lab/prerequisites.ts";
+import {
+  missingForLab,
+  missingForNetworkNamespaces,
+  missingForUserNamespace,
+  missingGo,
+} from "../../test/lab/prerequisites.ts";
 import { findBrowser } from "../../test/lab/toolchain/browser.ts";
 import { debianMirror } from "../../test/lab/toolchain/debian-release.ts";
 import { ensurePackages, missingPackages } from "../../test/lab/toolchain/packages.ts";
@@ -52,6 +57,7 @@ export const REQUIREMENTS: Readonly<Record<string, readonly Probe[]>> = {
   "test/cli/kubectl.e2e.ts": [kubernetes],
   "test/cli/shells.e2e.ts": [shells],
   "test/controller/web-ui/browser.e2e.ts": [browser],
+  "test/demo/*.e2e.ts": [...network, missingForUserNamespace, apt, kubernetes],
   "test/deploy/alerts.e2e.ts": [apt, addon],
   "test/deploy/chart/*.e2e.ts": [missingGo],
   "test/e2e/{allocation,crds,matrix,smoke}.e2e.ts": lab,
