@@ -48,7 +48,7 @@ export interface DaemonSet {
 export interface ClusterEnvironment {
   /** The Kubernetes version, such as `v1.36.0`. */
   readonly version: string;
-  /** Undefined if kube-proxy has no ConfigMap (as on k3s or with Cilium), or the account may not read it. */
+  /** Undefined if kube-proxy has no ConfigMap (as with Cilium) or it is not readable, unless k3s runs it with IPVS. */
   readonly proxy: { readonly mode: string; readonly strictARP: boolean } | undefined;
   /** Undefined if the account may not list DaemonSets. */
   readonly daemonSets: readonly DaemonSet[] | undefined;
@@ -170,15 +170,17 @@ function checkVersion({ version }: ClusterEnvironment): Finding {
   };
 }
 
-function checkKubeProxy({ pools }: Snapshot, { proxy }: ClusterEnvironment): Finding {
+function checkKubeProxy({ pools }: Snapshot, { proxy, version }: ClusterEnvironment): Finding {
   if (proxy === undefined)
     return skipped("kube-proxy settings were not checked: its ConfigMap is missing or not readable");
   const { mode, strictARP } = proxy;
   const isBgpOnly = pools.length > 0 && !pools.some(usesLayer2);
   const isGood = mode !== "ipvs" || strictARP || isBgpOnly;
-  const remedy =
-    "kube-proxy in ipvs mode makes every node reply to ARP for every Service address. Set ipvs.strictARP to true in its ConfigMap and restart it";
-  return { isGood, message: isGood ? `kube-proxy is configured for ${mode || "iptables"} mode` : remedy };
+  const remedy = version.includes("+k3s")
+    ? "Start k3s on every node with --kube-proxy-arg=ipvs-strict-arp=true"
+    : "Set ipvs.strictARP to true in its ConfigMap and restart it";
+  const problem = `kube-proxy in ipvs mode makes every node reply to ARP for every Service address. ${remedy}`;
+  return { isGood, message: isGood ? `kube-proxy is configured for ${mode || "iptables"} mode` : problem };
 }
 
 function checkOtherLoadBalancers({ daemonSets }: ClusterEnvironment): readonly Finding[] {

@@ -22,9 +22,11 @@ export async function readClusterEnvironment(api: KubeApi): Promise<ClusterEnvir
     unlessForbidden(listItems(api, apiPath("apps/v1", "daemonsets"))),
     ignoreNotFound(api.get(apiPath(API_VERSION, "ippools"), { query: { limit: "1" } })),
   ]);
+  const gitVersion = asText(fields(version)["gitVersion"]) ?? "";
+  const k3sNodes = gitVersion.includes("+k3s") ? await unlessForbidden(listItems(api, apiPath("v1", "nodes"))) : [];
   return {
-    version: asText(fields(version)["gitVersion"]) ?? "",
-    proxy: proxy === undefined ? undefined : parseKubeProxyConfig(proxy),
+    version: gitVersion,
+    proxy: proxy === undefined ? findK3sIpvs(k3sNodes ?? []) : parseKubeProxyConfig(proxy),
     daemonSets: daemonSets?.flatMap(parseDaemonSet),
     isInstalled: pools !== undefined,
   };
@@ -51,6 +53,18 @@ function parseKubeProxyConfig(configMap: Json): ClusterEnvironment["proxy"] {
   } catch {
     return undefined;
   }
+}
+
+/**
+ * k3s embeds kube-proxy, and publishes each node's arguments, including those from its config.yaml, as a JSON list. It
+ * splits `--flag=value` into two items. Without the flag the mode is unknown, since kube-proxy may have its own file.
+ */
+function findK3sIpvs(nodes: readonly Json[]): ClusterEnvironment["proxy"] {
+  const withIpvs = nodes
+    .map((node) => parseMeta(node)?.annotations["k3s.io/node-args"] ?? "")
+    .filter((args) => /proxy-mode(=|",")ipvs"/.test(args));
+  const strictARP = withIpvs.every((args) => /ipvs-strict-arp(?!(=|",")(false|f|0)")/i.test(args));
+  return withIpvs.length === 0 ? undefined : { mode: "ipvs", strictARP };
 }
 
 /** @param namespace The namespace in which Berth is installed. */

@@ -233,6 +233,25 @@ test("does not assume kube-proxy's mode if its ConfigMap has another layout", as
   expect((await readClusterEnvironment(api)).proxy).toBeUndefined();
 });
 
+const IPVS = ["--kube-proxy-arg", "proxy-mode=ipvs"];
+
+test.each([
+  [[], undefined],
+  [IPVS, false],
+  [[...IPVS, "--kube-proxy-arg", "ipvs-strict-arp=true"], true],
+  [[...IPVS, "--kube-proxy-arg", "ipvs-strict-arp"], true],
+  [[...IPVS, "--kube-proxy-arg", "ipvs-strict-arp=false"], false],
+  [["--kube-proxy-arg", "--proxy-mode", "ipvs", "--kube-proxy-arg", "--ipvs-strict-arp", "false"], false],
+])("reads IPVS from the k3s arguments %j", async (args, strictARP) => {
+  const nodes = [node("n1"), node("n2", {}, { "k3s.io/node-args": JSON.stringify(["agent", ...args]) })];
+  const bare = fakeApiFor({ nodes, daemonsets: [] });
+  const get = async (path: string) => (path === "/version" ? { gitVersion: "v1.33.1+k3s1" } : bare.get(path));
+  const environment = await readClusterEnvironment({ ...bare, get });
+  expect(environment.proxy).toEqual(strictARP === undefined ? undefined : { mode: "ipvs", strictARP });
+  const remedy = expect.stringContaining("--kube-proxy-arg=ipvs-strict-arp=true");
+  expect(await faults({}, environment)).toEqual(strictARP === false ? [remedy] : []);
+});
+
 const marking = (agoMs: number): Json => {
   const lease = fields(controller(agoMs));
   return { ...lease, metadata: { ...fields(lease["metadata"]), annotations: { [MARK_PODS_ANNOTATION]: "true" } } };
