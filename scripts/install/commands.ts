@@ -48,6 +48,7 @@ export async function findTools(): Promise<Tools> {
   }
   // k3s's kubectl finds this file by itself, but Helm does not.
   if (!env["KUBECONFIG"] && existsSync(K3S_KUBECONFIG) && (await isK3sKubectl())) env["KUBECONFIG"] = K3S_KUBECONFIG;
+  if (process.platform !== "linux" && findOnPath("helm") === undefined) adviseInstallingHelm();
   const helm = findOnPath("helm") ?? (await helmProgram(progressLogger("helm")).catch(adviseInstallingHelm));
   return {
     context,
@@ -63,7 +64,7 @@ async function isK3sKubectl(): Promise<boolean> {
   return (await command("kubectl")(["version", "--client"])).includes("+k3s");
 }
 
-function adviseInstallingHelm(cause: unknown): never {
+function adviseInstallingHelm(cause?: unknown): never {
   const message = "helm is not on the PATH. Install Helm 3.14 or newer: https://helm.sh/docs/intro/install/";
   throw new BerthError("not-found", message, { cause });
 }

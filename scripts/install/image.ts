@@ -173,7 +173,8 @@ async function withPodRemoval(context: string, work: () => Promise<void>): Promi
   const remove = (): void => {
     const args = ["--namespace=kube-system", "delete", "pods", `--selector=${POD_LABEL}`, "--force"];
     // In its own session, so that a second Ctrl+C does not reach it.
-    const { status } = spawnSync("setsid", ["--wait", "kubectl", `--context=${context}`, ...args], { timeout: 60_000 });
+    const options = { detached: true, timeout: 60_000 };
+    const { status } = spawnSync("kubectl", [`--context=${context}`, ...args], options);
     if (status !== 0) warn(`the import pods were not removed. Run: kubectl ${args.join(" ")}`);
   };
   const interrupt = (): void => {
