@@ -13,7 +13,7 @@ import { kubeconfigPath } from "../test/lab/paths.ts";
 import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.ts";
 import { findTools, type Tools, warn } from "./install/commands.ts";
 import { buildImage, importImage, parseRegistry, pushImage, requireImportable } from "./install/image.ts";
-import { applyRelease, planPools, readRelease } from "./install/release.ts";
+import { applyRelease, planPools, readRelease, removeReplacedFields } from "./install/release.ts";
 import { waitUntilReady } from "./install/wait.ts";
 
 const variable = (name: string): string => process.env[name]?.trim() ?? "";
@@ -38,7 +38,9 @@ async function plan(tools: Tools) {
     readRelease(api, tools),
   ]);
   const pool = release !== undefined && variable("POOL") === "" ? undefined : parsePool(variable("POOL"), nodes);
-  const { pools, isChanged } = planPools(release, cluster.pools, pool);
+  const planned = planPools(release, cluster.pools, pool);
+  const { isChanged, deleted } = planned;
+  for (const name of deleted) warn(`IPPool ${name} was deleted, so it is removed from the Helm values too`);
   const subnets = listNodesWithSpeakers(cluster)
     .flatMap(({ speaker }) => speaker?.interfaces ?? [])
     .flatMap((one) => one.subnets);
@@ -55,13 +57,22 @@ async function plan(tools: Tools) {
   const registry = parseRegistry(variable("REGISTRY")) ?? release?.registry;
   if (registry === undefined) requireImportable(nodes);
   const renumber = formatRenumberCommands("default", typeof pool === "object" ? (pool[0]?.range.family ?? 4) : 4);
-  return { api, environment, nodes, release, pools, registry, renumber: release && isChanged ? renumber : undefined };
+  return {
+    api,
+    cluster,
+    environment,
+    nodes,
+    release,
+    planned,
+    registry,
+    renumber: release && isChanged ? renumber : undefined,
+  };
 }
 
 async function install(): Promise<void> {
   const tools = await findTools();
   console.log(`Installing Berth in the kubectl context ${tools.context}`);
-  const { api, environment, nodes, release, pools, registry, renumber } = await plan(tools);
+  const { api, cluster, environment, nodes, release, planned, registry, renumber } = await plan(tools);
   const tag = await buildImage(nodes);
   if (registry === undefined) {
     const podImage = variable("IMPORT_IMAGE") || undefined;
@@ -73,7 +84,8 @@ async function install(): Promise<void> {
   }
   const canSteer = !hasOtherDataPlane(environment);
   if (release === undefined && !canSteer) warn("avoidDeadNodes stays off, because it cannot work with Cilium or IPVS");
-  const values = { pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
+  await removeReplacedFields(api, cluster.pools, planned);
+  const values = { pools: planned.pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
   await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, registry, tag, values }));
   // Only the speakers know the nodes' subnets, so a pool that was accepted above can still be wrong.
   const findings = runChecks(await readCluster(api), { ...environment, isInstalled: true });

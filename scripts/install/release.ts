@@ -7,6 +7,7 @@ import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
 import { asText, fields, items, type Json, parseMeta, texts } from "../../lib/model/decode.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
+import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { root } from "../image/names.ts";
 import type { Pool } from "./checks.ts";
@@ -21,6 +22,8 @@ const LIST = ["list", "--deployed", "--failed", "--pending", "--filter=^berth$",
 
 export interface Release {
   readonly pools: Json | undefined;
+  /** False if Helm failed, perhaps before it created the pools. */
+  readonly isDeployed: boolean;
   readonly tag: string | undefined;
   readonly registry: Registry | undefined;
 }
@@ -42,7 +45,12 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
     const values = fields(JSON.parse(await helm(["get", "values", ...RELEASE, "--output=json"])));
     const { repository, tag } = fields(values["image"]);
     const isRemote = typeof repository === "string" && repository !== LOCAL_REPOSITORY;
-    return { pools: values["pools"], tag: asText(tag), registry: isRemote ? { repository, isPlainHttp } : undefined };
+    return {
+      pools: values["pools"],
+      isDeployed: status === "deployed",
+      tag: asText(tag),
+      registry: isRemote ? { repository, isPlainHttp } : undefined,
+    };
   }
   const path = apiPath("rbac.authorization.k8s.io/v1", "clusterrolebindings", { name: "berth-speaker" });
   const binding = await ignoreNotFound(api.get(path));
@@ -54,8 +62,8 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
 }
 
 /**
- * Returns the chart's `pools`. Addresses that were edited with kubectl are kept, although the chart would undo that. POOL
- * replaces the pool "default"'s addresses of the IP families that it names.
+ * Returns the chart's `pools`. Addresses that were edited with kubectl are kept, and deleted pools stay deleted, although
+ * the chart would undo both. POOL replaces the pool "default"'s addresses of the IP families that it names.
  */
 export function planPools(release: Release | undefined, live: readonly IPPool[], pool: Pool | undefined) {
   const withLiveAddresses = (entry: Json): Record<string, Json | undefined> => {
@@ -63,22 +71,52 @@ export function planPools(release: Release | undefined, live: readonly IPPool[],
     if (spec === undefined) return fields(entry);
     return { ...fields(entry), addresses: spec["addresses"], dhcp: spec["dhcp"], dynamicIPv6: spec["dynamicIPv6"] };
   };
-  const pools = items(release?.pools).map(withLiveAddresses);
-  if (pool === undefined) return { pools: Array.isArray(release?.pools) ? pools : undefined, isChanged: false };
+  const stored = items(release?.pools).map(withLiveAddresses);
+  const pools = stored.filter(({ name }) => !release?.isDeployed || live.some(({ meta }) => meta.name === name));
+  const deleted = stored.filter((entry) => !pools.includes(entry)).map(({ name }) => `${name}`);
+  if (pool === undefined)
+    return { pools: Array.isArray(release?.pools) ? pools : undefined, deleted, isChanged: false };
   const before = pools.find(({ name }) => name === "default") ?? withLiveAddresses({ name: "default" });
   const families = pool === "dhcp" ? [4] : pool.map(({ range }) => range.family);
   const kept = texts(before["addresses"]).filter((text) => !families.includes(text.includes(":") ? 6 : 4));
   const addresses = [...(pool === "dhcp" ? [] : pool.map(({ text }) => text)), ...kept];
   const dhcp = pool === "dhcp" ? (before["dhcp"] ?? {}) : families.includes(4) ? undefined : before["dhcp"];
-  const after = { ...before, addresses: addresses.length > 0 ? addresses : undefined, dhcp };
+  const after: typeof before = { ...before, addresses: addresses.length > 0 ? addresses : undefined, dhcp };
   const isSame = isDeepStrictEqual(
     [texts(before["addresses"]).toSorted(), before["dhcp"]],
     [addresses.toSorted(), dhcp],
   );
   return {
     pools: pools.includes(before) ? pools.with(pools.indexOf(before), after) : [...pools, after],
+    deleted: deleted.filter((name) => name !== "default"),
     isChanged: !isSame,
   };
+}
+
+/**
+ * Switches pools between static addresses and DHCP. The chart's server-side apply cannot remove a field that was edited
+ * with kubectl, and the CRD rejects a pool with both or with neither.
+ */
+export async function removeReplacedFields(
+  api: KubeApi,
+  live: readonly IPPool[],
+  planned: ReturnType<typeof planPools>,
+) {
+  for (const { name, addresses = null, dhcp = null } of planned.pools ?? []) {
+    const spec = live.find(({ meta }) => meta.name === name)?.raw;
+    if (!(spec?.["addresses"] && !addresses) && !(spec?.["dhcp"] && !dhcp)) continue;
+    const path = apiPath(API_VERSION, "ippools", { name: `${name}` });
+    const fieldManager = "berth-install";
+    const patched = await api.patch(path, "merge", { spec: { addresses, dhcp } }, { query: { fieldManager } });
+    // Owning the new field would obstruct a later helm upgrade in the same way.
+    const managers = items(fields(fields(patched)["metadata"])["managedFields"]).map((one) => fields(one)["manager"]);
+    const entry = `/metadata/managedFields/${managers.indexOf(fieldManager)}`;
+    const release = [
+      { op: "test", path: `${entry}/manager`, value: fieldManager },
+      { op: "remove", path: entry },
+    ];
+    if (managers.includes(fieldManager)) await api.patch(path, "json", release);
+  }
 }
 
 interface Change {

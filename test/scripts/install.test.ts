@@ -7,7 +7,7 @@ import { checkCluster, checkPool, checkServiceLb, type LinuxNode, parsePool } fr
 import { buildImage, parseRegistry, requireImportable } from "../../scripts/install/image.ts";
 import { planPools, readRelease } from "../../scripts/install/release.ts";
 import { fakeApiFor, HEALTHY_CLUSTER } from "../cli/fixtures.ts";
-import { service } from "../objects.ts";
+import { pool, service } from "../objects.ts";
 
 const node = (addresses: readonly string[], info: LinuxNode["info"] = {}): LinuxNode => ({
   name: "pi",
@@ -115,14 +115,20 @@ test("only k3s and plain containerd need no registry", () => {
 describe("the chart's pools on a second run", () => {
   const other = { name: "other", addresses: ["192.168.0.9/32"] };
   const addresses = ["192.168.0.50-192.168.0.70", "fd00::1:0/112"];
-  const release = { pools: [{ name: "default", addresses, priority: 5 }, other], tag: "old", registry: undefined };
+  const release = {
+    pools: [{ name: "default", addresses, priority: 5 }, other],
+    isDeployed: true,
+    tag: "old",
+    registry: undefined,
+  };
+  const liveOther = [parseIPPool(pool(other.name, other.addresses)) ?? []].flat();
   const plan = (text: string | undefined, spec: JsonObject = { addresses }) => {
-    const live = [parseIPPool({ metadata: { name: "default" }, spec }) ?? []].flat();
+    const live = [parseIPPool({ metadata: { name: "default" }, spec }) ?? [], liveOther].flat();
     return planPools(release, live, text === undefined ? undefined : parsePool(text, nodes));
   };
 
   test.each([undefined, "192.168.0.50-70"])("stay as they are with POOL=%s", (text) => {
-    expect(plan(text)).toEqual({ pools: release.pools, isChanged: false });
+    expect(plan(text)).toEqual({ pools: release.pools, deleted: [], isChanged: false });
   });
 
   test("keep an edit made with kubectl", () => {
@@ -131,12 +137,18 @@ describe("the chart's pools on a second run", () => {
 
   test("POOL replaces only its IP family in the pool default", () => {
     const pools = [{ name: "default", addresses: ["fd00::1:0/112"], dhcp: {}, priority: 5 }, other];
-    expect(plan("dhcp")).toEqual({ pools, isChanged: true });
+    expect(plan("dhcp")).toEqual({ pools, deleted: [], isChanged: true });
     expect(plan("192.168.0.8", { dhcp: {} }).pools?.[0]).toEqual({
       name: "default",
       addresses: ["192.168.0.8/32"],
       priority: 5,
     });
+  });
+
+  test("lose a deleted pool, unless POOL asks for it or Helm failed before creating it", () => {
+    expect(planPools(release, liveOther, undefined)).toMatchObject({ pools: [other], deleted: ["default"] });
+    expect(planPools(release, liveOther, "dhcp")).toMatchObject({ pools: [other, { name: "default" }], deleted: [] });
+    expect(planPools({ ...release, isDeployed: false }, [], undefined).pools).toEqual(release.pools);
   });
 
   test("stay unset if the user manages them outside the chart", () => {
