@@ -2,11 +2,13 @@
  * `make install`: checks the cluster of the current kubectl context, builds the image, puts it on the nodes or in a
  * registry, and installs or upgrades the chart. make passes its variables in the environment.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { readCluster } from "../cli/cluster/read.ts";
 import { listNodesWithSpeakers } from "../cli/cluster/snapshot.ts";
 import { connect } from "../cli/connect/session.ts";
-import { hasOtherDataPlane, runChecks } from "../cli/doctor/checks.ts";
+import { hasOtherDataPlane } from "../cli/doctor/checks.ts";
 import { readClusterEnvironment } from "../cli/doctor/read.ts";
+import { buildStatus } from "../controller/view/status.ts";
 import { formatRenumberCommands } from "../lib/model/pool-advice.ts";
 import { BerthError } from "../lib/runtime/errors.ts";
 import { kubeconfigPath } from "../test/lab/paths.ts";
@@ -14,9 +16,14 @@ import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.
 import { findTools, type Tools, warn } from "./install/commands.ts";
 import { buildImage, importImage, parseRegistry, pushImage, requireImportable } from "./install/image.ts";
 import { applyRelease, planPools, readRelease, removeReplacedFields } from "./install/release.ts";
+import { verify } from "./install/verify.ts";
 import { waitUntilReady } from "./install/wait.ts";
 
 const variable = (name: string): string => process.env[name]?.trim() ?? "";
+
+const PLUGIN_ADVICE = `To get the plugin kubectl berth, which needs Node.js 22 or newer:
+
+  npm run build && sudo install build/package/kubectl-berth.cjs /usr/local/bin/kubectl-berth`;
 
 /** The lab is not kubectl's own context, cannot pull images, and has its clients in network namespaces. */
 const nextSteps = ({ isLab }: Tools): string => `Berth is ready. Try it:
@@ -87,11 +94,14 @@ async function install(): Promise<void> {
   await removeReplacedFields(api, cluster.pools, planned);
   const values = { pools: planned.pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
   await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, registry, tag, values }));
-  // Only the speakers know the nodes' subnets, so a pool that was accepted above can still be wrong.
-  const findings = runChecks(await readCluster(api), { ...environment, isInstalled: true });
-  const poolProblems = findings.filter(({ isGood, message }) => !isGood && message.startsWith("IPPool "));
-  for (const { message } of poolProblems) warn(message);
-  if (poolProblems.length > 0) return console.log("\nBerth is installed, but a pool has the problem above.");
+  console.log("Checking the speakers and the pools");
+  const { cluster: installed, problems } = await verify({ api, sleep }, environment);
+  console.log(`\n${PLUGIN_ADVICE}\n`);
+  for (const { name, addresses } of buildStatus(installed).pools) console.log(`IPPool ${name}: ${addresses}`);
+  if (problems.length > 0) {
+    console.log("\nBerth is installed, but not everything works. Fix the following, and run make install again.");
+    return problems.forEach(warn);
+  }
   if (renumber !== undefined)
     console.log(`Services keep their addresses. To move those outside the new pool, ${renumber}`);
   console.log(`\n${nextSteps(tools)}`);

@@ -16,15 +16,16 @@ import { warn } from "./commands.ts";
 /** Longer than Helm waits for its Job, so that Helm is never left behind with a pending release. */
 const STALL_MS = 330_000;
 
-const at = (object: Json | undefined, ...path: readonly string[]) =>
+export const at = (object: Json | undefined, ...path: readonly string[]) =>
   path.reduce((inner, key) => fields(inner)[key], object);
 
-/** Returns what is not ready yet. Pods on nodes that are down do not count. */
+export const listComponent = (api: KubeApi, apiVersion: string, resource: string, component: string) =>
+  listItems(api, apiPath(apiVersion, resource, { namespace: DEFAULT_NAMESPACE }), {
+    labelSelector: `app.kubernetes.io/name=berth,app.kubernetes.io/component=${component}`,
+  });
+
+/** Returns what is not rolled out yet. Pods on nodes that are down do not count. */
 async function listPending(api: KubeApi, tag: string): Promise<string[]> {
-  const list = (apiVersion: string, resource: string, component: string) =>
-    listItems(api, apiPath(apiVersion, resource, { namespace: DEFAULT_NAMESPACE }), {
-      labelSelector: `app.kubernetes.io/name=berth,app.kubernetes.io/component=${component}`,
-    });
   const nodes = await readNodes(api);
   // Until Helm has created the CRDs, there are no pools.
   const rawPools = await ignoreNotFound(listItems(api, apiPath(API_VERSION, "ippools")));
@@ -34,13 +35,13 @@ async function listPending(api: KubeApi, tag: string): Promise<string[]> {
     asText(at(items(at(pod, "spec", "containers"))[0], "image"))?.endsWith(`:${tag}`) &&
     findCondition(parseConditions(at(pod, "status", "conditions")), "Ready")?.status === "True";
   const progress = async (component: string, resource: string, ...desired: readonly string[]) => {
-    const [workload] = await list("apps/v1", resource, component);
+    const [workload] = await listComponent(api, "apps/v1", resource, component);
     if (
       workload === undefined ||
       at(workload, "status", "observedGeneration") !== at(workload, "metadata", "generation")
     )
       return `the ${component}s`;
-    const pods = await list("v1", "pods", component);
+    const pods = await listComponent(api, "v1", "pods", component);
     const alive = pods.filter((pod) => !isDown(pod) && !/Failed|Succeeded/.test(`${at(pod, "status", "phase")}`));
     const downNodes = new Set(pods.filter(isDown).map((pod) => at(pod, "spec", "nodeName")));
     const wanted = (asInteger(at(workload, ...desired)) ?? 0) - (component === "speaker" ? downNodes.size : 0);
@@ -49,14 +50,11 @@ async function listPending(api: KubeApi, tag: string): Promise<string[]> {
       ? []
       : `the ${component}s (${Math.min(ready, wanted)} of ${wanted})`;
   };
-  const unready = pools.flatMap(({ meta, status, conditions }) => {
-    const ready = status.observedGeneration === meta.generation ? findCondition(conditions, "Ready") : undefined;
-    return ready?.status === "True" ? [] : `IPPool ${meta.name}${ready === undefined ? "" : ` (${ready.message})`}`;
-  });
+  const unobserved = pools.filter(({ meta, status }) => status.observedGeneration !== meta.generation);
   return [
     await progress("controller", "deployments", "spec", "replicas"),
     await progress("speaker", "daemonsets", "status", "desiredNumberScheduled"),
-    unready,
+    unobserved.map(({ meta }) => `IPPool ${meta.name}`),
   ].flat();
 }
 
@@ -71,8 +69,10 @@ export async function waitUntilReady(api: KubeApi, tag: string, helm: Promise<vo
   });
   const poll = async (): Promise<void> => {
     for (; ; await sleep(2_000)) {
+      // What is read while Helm still runs may be the previous release.
+      const pendingHelm = isApplied ? [] : ["Helm"];
       const pending = await listPending(api, tag).catch((thrown) => [`the API (${BerthError.from(thrown).message})`]);
-      const text = [...(isApplied ? [] : ["Helm"]), ...pending].join(", ");
+      const text = [...pendingHelm, ...pending].join(", ");
       if (text === "") return;
       if (text !== progress.text) console.log(`Waiting for ${text}`);
       if (text !== progress.text) progress = { text, atMs: Date.now() };
