@@ -14,7 +14,7 @@ import { BerthError } from "../lib/runtime/errors.ts";
 import { kubeconfigPath } from "../test/lab/paths.ts";
 import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.ts";
 import { findTools, type Tools, warn } from "./install/commands.ts";
-import { buildImage, importImage, parseRegistry, pushImage, requireImportable } from "./install/image.ts";
+import { chooseImageSource, provideImage } from "./install/image.ts";
 import { applyRelease, planPools, readRelease, removeReplacedFields } from "./install/release.ts";
 import { verify } from "./install/verify.ts";
 import { waitUntilReady } from "./install/wait.ts";
@@ -61,8 +61,7 @@ async function plan(tools: Tools) {
   if (/^(1|true|yes|y)$/i.test(variable("FORCE"))) problems.forEach(warn);
   else if (problems.length > 0)
     throw new BerthError("bad-config", `${problems.join("\n")}\nNothing was changed. To continue anyway, add FORCE=1`);
-  const registry = parseRegistry(variable("REGISTRY")) ?? release?.registry;
-  if (registry === undefined) requireImportable(nodes);
+  const source = chooseImageSource(variable("INSTALL_IMAGE"), variable("REGISTRY"), release?.source);
   const renumber = formatRenumberCommands("default", typeof pool === "object" ? (pool[0]?.range.family ?? 4) : 4);
   return {
     api,
@@ -71,7 +70,7 @@ async function plan(tools: Tools) {
     nodes,
     release,
     planned,
-    registry,
+    source,
     renumber: release && isChanged ? renumber : undefined,
   };
 }
@@ -79,21 +78,14 @@ async function plan(tools: Tools) {
 async function install(): Promise<void> {
   const tools = await findTools();
   console.log(`Installing Berth in the kubectl context ${tools.context}`);
-  const { api, cluster, environment, nodes, release, planned, registry, renumber } = await plan(tools);
-  const tag = await buildImage(nodes);
-  if (registry === undefined) {
-    const podImage = variable("IMPORT_IMAGE") || undefined;
-    await importImage(api, tools, nodes, { tag, installedTag: release?.tag, podImage });
-  } else {
-    for (const { name, isReady } of nodes)
-      if (!isReady) warn(`${name} is not Ready. It pulls the image when it is back`);
-    await pushImage(registry, tag);
-  }
+  const { api, cluster, environment, nodes, release, planned, source, renumber } = await plan(tools);
+  const podImage = variable("IMPORT_IMAGE") || undefined;
+  const tag = await provideImage(api, tools, nodes, source, { installedTag: release?.tag, podImage });
   const canSteer = !hasOtherDataPlane(environment);
   if (release === undefined && !canSteer) warn("avoidDeadNodes stays off, because it cannot work with Cilium or IPVS");
   await removeReplacedFields(api, cluster.pools, planned);
   const values = { pools: planned.pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
-  await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, registry, tag, values }));
+  await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, source, tag, values }));
   console.log("Checking the speakers and the pools");
   const { cluster: installed, problems } = await verify({ api, sleep }, environment);
   console.log(`\n${PLUGIN_ADVICE}\n`);

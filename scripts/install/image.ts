@@ -22,9 +22,29 @@ const ARCHIVE = join(imageDirectory, "berth-install.tar");
 const POD_LABEL = "berth.dev/import-image";
 const POD_START_MS = 180_000;
 
-export interface Registry {
-  readonly repository: string;
-  readonly isPlainHttp: boolean;
+/** The image to install. It is built and imported, built and pushed, or exists already. */
+export type ImageSource =
+  | { readonly kind: "import"; readonly repository: string }
+  | { readonly kind: "push"; readonly repository: string; readonly isPlainHttp: boolean }
+  | { readonly kind: "existing"; readonly repository: string; readonly tag: string };
+type Registry = Extract<ImageSource, { kind: "push" }>;
+
+export const IMPORTED: ImageSource = { kind: "import", repository: LOCAL_REPOSITORY };
+
+/** Parses INSTALL_IMAGE and REGISTRY. Without either, the previous run's choice remains. */
+export function chooseImageSource(image: string, registry: string, previous: ImageSource = IMPORTED): ImageSource {
+  if (image === "") return parseRegistry(registry) ?? previous;
+  if (image === "none") return parseRegistry(registry) ?? (previous.kind === "existing" ? IMPORTED : previous);
+  if (registry !== "")
+    throw new BerthError(
+      "bad-flag",
+      `INSTALL_IMAGE builds nothing to push to REGISTRY=${registry}. Set only one of them`,
+    );
+  const [, repository, tag] =
+    /^((?:[\w.[\]:-]+\/)?[a-z\d][a-z\d._/-]*):(\w[\w.-]*(?:@sha256:[a-f\d]{64})?)$/.exec(image) ?? [];
+  if (repository !== undefined && tag !== undefined) return { kind: "existing", repository, tag };
+  const remedy = "Use a name with a tag, such as registry.example.com/berth:1.2.3";
+  throw new BerthError("bad-flag", `INSTALL_IMAGE: invalid value "${image}". ${remedy}`);
 }
 
 /** Accepts HOST[:PORT][/PATH], also as a URL and with the final /berth. */
@@ -33,7 +53,7 @@ export function parseRegistry(text: string): Registry | undefined {
   const prefix = text.replace(/^https?:\/\//i, "").replace(/(\/berth)?\/*$/, "");
   if (!/^[\w.[\]:-]+(\/[a-z\d._-]+)*$/.test(prefix))
     throw new BerthError("bad-flag", `REGISTRY: invalid value "${text}". Use a form such as registry.example.com/team`);
-  return { repository: `${prefix}/berth`, isPlainHttp: /^http:/i.test(text) };
+  return { kind: "push", repository: `${prefix}/berth`, isPlainHttp: /^http:/i.test(text) };
 }
 
 /** Returns the tag, which is derived from the image's digest. */
@@ -55,8 +75,32 @@ export async function buildImage(nodes: readonly LinuxNode[]): Promise<string> {
   );
 }
 
-export async function pushImage({ repository, isPlainHttp }: Registry, tag: string): Promise<void> {
-  await ensurePackages(console.log, { skopeo: "skopeo" });
+/** Returns the tag of an image that the nodes have or can pull. The cluster changes only after a successful build. */
+export async function provideImage(
+  api: KubeApi,
+  tools: Tools,
+  nodes: readonly LinuxNode[],
+  source: ImageSource,
+  options: Omit<ImportOptions, "tag">,
+): Promise<string> {
+  if (source.kind === "import") {
+    requireImportable(nodes);
+    const tag = await buildImage(nodes);
+    await importImage(api, tools, nodes, { ...options, tag });
+    return tag;
+  }
+  for (const { name, isReady } of nodes) if (!isReady) warn(`${name} is not Ready. It pulls the image when it is back`);
+  if (source.kind === "push") return buildAndPush(source, nodes);
+  console.log(`Using ${source.repository}:${source.tag}. To build the image instead, add INSTALL_IMAGE=none`);
+  return source.tag;
+}
+
+async function buildAndPush({ repository, isPlainHttp }: Registry, nodes: readonly LinuxNode[]): Promise<string> {
+  await ensurePackages(console.log, { skopeo: "skopeo" }).catch((cause) => {
+    const remedy = "Install it with your package manager, such as brew, dnf or pacman";
+    throw new BerthError("not-found", `REGISTRY needs skopeo, which is not on the PATH. ${remedy}`, { cause });
+  });
+  const tag = await buildImage(nodes);
   console.log(`Pushing ${repository}:${tag}`);
   // The policy concerns the signature of the source, which was just built here.
   const skopeo = command(findProgram("skopeo") ?? "skopeo", "--insecure-policy");
@@ -65,6 +109,7 @@ export async function pushImage({ repository, isPlainHttp }: Registry, tag: stri
     const remedy = "Log in with skopeo login or docker login. For a plain HTTP registry, write REGISTRY=http://HOST";
     throw new BerthError("os", `cannot push to ${repository}: ${BerthError.from(cause).message}\n${remedy}`);
   });
+  return tag;
 }
 
 /** Throws "bad-config" unless every node runs k3s or plain containerd. */
@@ -137,7 +182,7 @@ async function untilRunning(api: KubeApi, node: string, pod: string): Promise<bo
   }
 }
 
-export async function importImage(api: KubeApi, tools: Tools, nodes: readonly LinuxNode[], options: ImportOptions) {
+async function importImage(api: KubeApi, tools: Tools, nodes: readonly LinuxNode[], options: ImportOptions) {
   const { tag, installedTag, podImage = importPodImage } = options;
   const kubectl: Tools["kubectl"] = (args, input) => tools.kubectl(["--namespace=kube-system", ...args], input);
   const archive = readFileSync(ARCHIVE);

@@ -5,16 +5,19 @@ import { DEFAULT_NAMESPACE } from "../../cli/cluster/read.ts";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { ignoreNotFound } from "../../lib/kube/errors.ts";
 import { apiPath } from "../../lib/kube/path.ts";
-import { asText, fields, items, type Json, parseMeta, texts } from "../../lib/model/decode.ts";
+import { asText, fields, items, type Json, parseMeta, textMap, texts } from "../../lib/model/decode.ts";
 import type { IPPool } from "../../lib/model/ip-pool.ts";
 import { API_VERSION } from "../../lib/model/meta.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { root } from "../image/names.ts";
 import type { Pool } from "./checks.ts";
 import type { Tools } from "./commands.ts";
-import { LOCAL_REPOSITORY, type Registry } from "./image.ts";
+import { IMPORTED, type ImageSource } from "./image.ts";
 
-/** Marks the release as ours, and says how to reach its registry. Helm keeps release labels through upgrades. */
+/**
+ * Marks the release as ours. The value is "existing" for INSTALL_IMAGE, "http" for a plain HTTP registry, and otherwise
+ * "true". Helm keeps release labels through upgrades.
+ */
 const LABEL = "berth.dev/make-install";
 const RELEASE = ["berth", `--namespace=${DEFAULT_NAMESPACE}`];
 
@@ -24,8 +27,8 @@ export interface Release {
   readonly pools: Json | undefined;
   /** False if Helm failed, perhaps before it created the pools. */
   readonly isDeployed: boolean;
-  readonly tag: string | undefined;
-  readonly registry: Registry | undefined;
+  readonly tag: string;
+  readonly source: ImageSource;
 }
 
 /** Returns undefined if Berth is not installed. Throws "conflict" if it was installed in another way, or is pending. */
@@ -33,7 +36,8 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
   const find = async (...flags: readonly string[]) => items(JSON.parse(await helm([...LIST, ...flags])))[0];
   const withPlainHttp = await find(`--selector=${LABEL}=http`);
   const isPlainHttp = withPlainHttp !== undefined;
-  const ours = withPlainHttp ?? (await find(`--selector=${LABEL}=true`));
+  const withExistingImage = await find(`--selector=${LABEL}=existing`);
+  const ours = withPlainHttp ?? withExistingImage ?? (await find(`--selector=${LABEL}=true`));
   if (ours !== undefined) {
     // Helm leaves the release pending if it is killed, as when an SSH connection drops, and then refuses to upgrade it.
     const status = asText(fields(ours)["status"]);
@@ -43,14 +47,11 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
       throw new BerthError("conflict", `the Helm release berth is ${status}. ${remedy}`);
     }
     const values = fields(JSON.parse(await helm(["get", "values", ...RELEASE, "--output=json"])));
-    const { repository, tag } = fields(values["image"]);
-    const isRemote = typeof repository === "string" && repository !== LOCAL_REPOSITORY;
-    return {
-      pools: values["pools"],
-      isDeployed: status === "deployed",
-      tag: asText(tag),
-      registry: isRemote ? { repository, isPlainHttp } : undefined,
-    };
+    const { repository = IMPORTED.repository, tag = "" } = textMap(values["image"]);
+    const built: ImageSource =
+      repository === IMPORTED.repository ? IMPORTED : { kind: "push", repository, isPlainHttp };
+    const source: ImageSource = withExistingImage ? { kind: "existing", repository, tag } : built;
+    return { pools: values["pools"], isDeployed: status === "deployed", tag, source };
   }
   const path = apiPath("rbac.authorization.k8s.io/v1", "clusterrolebindings", { name: "berth-speaker" });
   const binding = await ignoreNotFound(api.get(path));
@@ -121,24 +122,21 @@ export async function removeReplacedFields(
 
 interface Change {
   readonly isNew: boolean;
-  readonly registry: Registry | undefined;
+  readonly source: ImageSource;
   readonly tag: string;
   readonly values: object;
 }
 
 /** Helm does not wait for the speakers, because it would time out while a node is off. */
-export async function applyRelease({ kubectl, helm }: Tools, { isNew, registry, tag, values }: Change): Promise<void> {
+export async function applyRelease({ kubectl, helm }: Tools, { isNew, source, tag, values }: Change): Promise<void> {
   console.log(`${isNew ? "Installing" : "Upgrading"} the Helm release berth in ${DEFAULT_NAMESPACE}`);
   // Helm 3's --create-namespace would not set this label.
   const metadata = { name: DEFAULT_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "privileged" } };
   const namespace = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata });
   if (isNew) await kubectl(["apply", "--server-side", "--filename=-"], namespace);
-  const image = { repository: registry?.repository ?? LOCAL_REPOSITORY, tag };
-  const flags = [
-    "--install",
-    "--reset-then-reuse-values",
-    `--labels=${LABEL}=${registry?.isPlainHttp ? "http" : true}`,
-  ];
+  const image = { repository: source.repository, tag };
+  const label = source.kind === "existing" ? "existing" : source.kind === "push" && source.isPlainHttp ? "http" : true;
+  const flags = ["--install", "--reset-then-reuse-values", `--labels=${LABEL}=${label}`];
   const input = JSON.stringify({ ...values, image });
   // After Ctrl+C, Helm needs its output pipes until it has marked the release as failed. A pending one blocks upgrades.
   const outliveHelm = (): void => {};

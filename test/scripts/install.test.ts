@@ -4,7 +4,13 @@ import { parseUsableIps } from "../../lib/address/ip.ts";
 import type { JsonObject } from "../../lib/model/decode.ts";
 import { parseIPPool } from "../../lib/model/ip-pool.ts";
 import { checkCluster, checkPool, checkServiceLb, type LinuxNode, parsePool } from "../../scripts/install/checks.ts";
-import { buildImage, parseRegistry, requireImportable } from "../../scripts/install/image.ts";
+import {
+  buildImage,
+  chooseImageSource,
+  IMPORTED,
+  parseRegistry,
+  requireImportable,
+} from "../../scripts/install/image.ts";
 import { planPools, readRelease } from "../../scripts/install/release.ts";
 import { fakeApiFor, HEALTHY_CLUSTER } from "../cli/fixtures.ts";
 import { pool, service } from "../objects.ts";
@@ -89,10 +95,50 @@ test.each([
   ["example.com", "example.com/berth", false],
   ["https://example.com/team/berth/", "example.com/team/berth", false],
   ["http://nas:5000/", "nas:5000/berth", true],
-])("REGISTRY=%s", (text, repository, isPlainHttp) => expect(parseRegistry(text)).toEqual({ repository, isPlainHttp }));
+])("REGISTRY=%s", (text, repository, isPlainHttp) =>
+  expect(parseRegistry(text)).toEqual({ kind: "push", repository, isPlainHttp }),
+);
 
 test("a REGISTRY with a tag is rejected", () => {
   expect(() => parseRegistry("example.com/berth:1")).toThrow('REGISTRY: invalid value "example.com/berth:1"');
+});
+
+describe("INSTALL_IMAGE", () => {
+  test.each([
+    ["nas:5000/team/lb", "1.0"],
+    ["localhost/berth", "dev"],
+    ["example.com/berth", `1@sha256:${"a".repeat(64)}`],
+  ])("accepts %s:%s", (repository, tag) => {
+    expect(chooseImageSource(`${repository}:${tag}`, "")).toEqual({ kind: "existing", repository, tag });
+  });
+
+  test.each(["nas:5000/berth", "https://example.com/berth:1", `example.com/berth@sha256:${"a".repeat(64)}`])(
+    "rejects %s",
+    (text) => expect(() => chooseImageSource(text, "")).toThrow(`INSTALL_IMAGE: invalid value "${text}"`),
+  );
+
+  test("excludes REGISTRY, and remains until the user asks for a build", () => {
+    expect(() => chooseImageSource("example.com/berth:1", "nas")).toThrow("only one");
+    const previous = chooseImageSource("example.com/berth:1", "");
+    expect(chooseImageSource("", "", previous)).toEqual(previous);
+    expect(chooseImageSource("none", "", previous)).toEqual(IMPORTED);
+    expect(chooseImageSource("", "nas", previous)).toMatchObject({ kind: "push", repository: "nas/berth" });
+  });
+});
+
+// 4a6b0c8f wrote the first three.
+test.each([
+  ["true", "localhost/berth", { kind: "import" }],
+  ["true", "nas/berth", { kind: "push", isPlainHttp: false }],
+  ["http", "nas/berth", { kind: "push", isPlainHttp: true }],
+  ["existing", "nas/berth", { kind: "existing", tag: "1" }],
+])("reads a release with the label %s and the image %s", async (label, repository, source) => {
+  const helm = async (args: readonly string[]) => {
+    const listed = args.includes(`--selector=berth.dev/make-install=${label}`) ? [{ status: "deployed" }] : [];
+    return JSON.stringify(args[0] === "list" ? listed : { image: { repository, tag: "1" } });
+  };
+  const release = await readRelease(fakeApiFor({}), { context: "home", isLab: false, kubectl: helm, helm });
+  expect(release?.source).toEqual({ repository, ...source });
 });
 
 test("only k3s and plain containerd need no registry", () => {
@@ -119,7 +165,7 @@ describe("the chart's pools on a second run", () => {
     pools: [{ name: "default", addresses, priority: 5 }, other],
     isDeployed: true,
     tag: "old",
-    registry: undefined,
+    source: IMPORTED,
   };
   const liveOther = [parseIPPool(pool(other.name, other.addresses)) ?? []].flat();
   const plan = (text: string | undefined, spec: JsonObject = { addresses }) => {
