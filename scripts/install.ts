@@ -15,7 +15,8 @@ import { kubeconfigPath } from "../test/lab/paths.ts";
 import { checkCluster, checkPool, parsePool, readNodes } from "./install/checks.ts";
 import { findTools, type Tools, warn } from "./install/commands.ts";
 import { chooseImageSource, provideImage } from "./install/image.ts";
-import { applyRelease, planPools, readRelease, removeReplacedFields } from "./install/release.ts";
+import { applyRelease, DEFAULT_POOL, planPools, readRelease, removeReplacedFields } from "./install/release.ts";
+import { checkTrialPool, chooseTrial, END_TRIAL, TRIAL_POOL, TRIAL_SERVICE, TRIAL_VALUES } from "./install/trial.ts";
 import { verify } from "./install/verify.ts";
 import { waitUntilReady } from "./install/wait.ts";
 
@@ -26,14 +27,21 @@ const PLUGIN_ADVICE = `To get the plugin kubectl berth, which needs Node.js 22 o
   npm run build && sudo install build/package/kubectl-berth.cjs /usr/local/bin/kubectl-berth`;
 
 /** The lab is not kubectl's own context, cannot pull images, and has its clients in network namespaces. */
-const nextSteps = ({ isLab }: Tools): string => `Berth is ready. Try it:
+const nextSteps = ({ isLab }: Tools, isTrial: boolean): string => `Berth is ready. Try it:
 ${isLab ? `\n  export KUBECONFIG=${kubeconfigPath}` : ""}
   kubectl create deployment hello --image=${isLab ? "lab.local/backend:1" : "nginx"}
-  kubectl expose deployment hello --type=LoadBalancer --port=80${isLab ? " --target-port=8080" : ""}
+  kubectl expose deployment hello --type=LoadBalancer --port=80${isLab ? " --target-port=8080" : ""}${isTrial ? ` \\\n    --overrides='${JSON.stringify(TRIAL_SERVICE)}'` : ""}
   kubectl get service hello   # shows the EXTERNAL-IP
   ${isLab ? "npx node test/lab/cli.ts exec c1 -- " : ""}curl http://EXTERNAL-IP/    # from another host on that network
 
-To upgrade, and after you add a node, run make install again.`;
+To upgrade, and after you add a node, run make install again.${isTrial ? `\n${END_TRIAL}` : ""}`;
+
+function refuseUnlessForced(problems: readonly string[], trialHelps: boolean): void {
+  const trial = trialHelps ? "To try Berth beside the other load balancer, add TRIAL=1. " : "";
+  const advice = `Nothing was changed. ${trial}To continue anyway, add FORCE=1`;
+  if (/^(1|true|yes|y)$/i.test(variable("FORCE"))) problems.forEach(warn);
+  else if (problems.length > 0) throw new BerthError("bad-config", [...problems, advice].join("\n"));
+}
 
 /** Reads everything and changes nothing. Throws if Berth must not be installed. */
 async function plan(tools: Tools) {
@@ -45,24 +53,26 @@ async function plan(tools: Tools) {
     readRelease(api, tools),
   ]);
   const pool = release !== undefined && variable("POOL") === "" ? undefined : parsePool(variable("POOL"), nodes);
-  const planned = planPools(release, cluster.pools, pool);
+  const isTrial = chooseTrial(variable("TRIAL"), release?.isTrial);
+  const target = isTrial ? TRIAL_POOL : DEFAULT_POOL;
+  const planned = planPools(release, cluster.pools, pool, target);
   const { isChanged, deleted } = planned;
   for (const name of deleted) warn(`IPPool ${name} was deleted, so it is removed from the Helm values too`);
   const subnets = listNodesWithSpeakers(cluster)
     .flatMap(({ speaker }) => speaker?.interfaces ?? [])
     .flatMap((one) => one.subnets);
-  const clusterProblems = checkCluster(cluster, environment);
+  const clusterProblems = checkCluster(cluster, environment, isTrial);
   // An upgrade does not make these worse, and the user may have accepted them when installing.
   if (release !== undefined) clusterProblems.forEach(warn);
   const problems = [
     ...(release === undefined ? clusterProblems : []),
     ...(pool !== undefined && isChanged ? checkPool(pool, nodes, subnets) : []),
+    ...(pool !== undefined && isChanged && isTrial ? await checkTrialPool(api, cluster, pool) : []),
   ];
-  if (/^(1|true|yes|y)$/i.test(variable("FORCE"))) problems.forEach(warn);
-  else if (problems.length > 0)
-    throw new BerthError("bad-config", `${problems.join("\n")}\nNothing was changed. To continue anyway, add FORCE=1`);
+  const trialHelps = !release && checkCluster(cluster, environment, true).length < clusterProblems.length;
+  refuseUnlessForced(problems, trialHelps);
   const source = chooseImageSource(variable("INSTALL_IMAGE"), variable("REGISTRY"), release?.source);
-  const renumber = formatRenumberCommands("default", typeof pool === "object" ? (pool[0]?.range.family ?? 4) : 4);
+  const renumber = formatRenumberCommands(target.name, typeof pool === "object" ? (pool[0]?.range.family ?? 4) : 4);
   return {
     api,
     cluster,
@@ -71,6 +81,7 @@ async function plan(tools: Tools) {
     release,
     planned,
     source,
+    isTrial,
     renumber: release && isChanged ? renumber : undefined,
   };
 }
@@ -78,14 +89,16 @@ async function plan(tools: Tools) {
 async function install(): Promise<void> {
   const tools = await findTools();
   console.log(`Installing Berth in the kubectl context ${tools.context}`);
-  const { api, cluster, environment, nodes, release, planned, source, renumber } = await plan(tools);
+  const { api, cluster, environment, nodes, release, planned, source, isTrial, renumber } = await plan(tools);
   const podImage = variable("IMPORT_IMAGE") || undefined;
   const tag = await provideImage(api, tools, nodes, source, { installedTag: release?.tag, podImage });
   const canSteer = !hasOtherDataPlane(environment);
   if (release === undefined && !canSteer) warn("avoidDeadNodes stays off, because it cannot work with Cilium or IPVS");
   await removeReplacedFields(api, cluster.pools, planned);
-  const values = { pools: planned.pools, ...(release === undefined && { speaker: { avoidDeadNodes: canSteer } }) };
-  await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, source, tag, values }));
+  const trial = isTrial ? TRIAL_VALUES : undefined;
+  const initial = { ...trial, speaker: { ...trial?.speaker, avoidDeadNodes: canSteer } };
+  const values = { pools: planned.pools, ...(release === undefined && initial) };
+  await waitUntilReady(api, tag, applyRelease(tools, { isNew: release === undefined, isTrial, source, tag, values }));
   console.log("Checking the speakers and the pools");
   const { cluster: installed, problems } = await verify({ api, sleep }, environment);
   console.log(`\n${PLUGIN_ADVICE}\n`);
@@ -96,7 +109,7 @@ async function install(): Promise<void> {
   }
   if (renumber !== undefined)
     console.log(`Services keep their addresses. To move those outside the new pool, ${renumber}`);
-  console.log(`\n${nextSteps(tools)}`);
+  console.log(`\n${nextSteps(tools, isTrial)}`);
 }
 
 await install().catch((thrown: unknown) => {

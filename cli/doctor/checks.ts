@@ -6,7 +6,8 @@
 import { isInPrefix } from "../../controller/ipam/pools/dynamic-ipv6.ts";
 import { runs } from "../../controller/ipam/pools/interval-set.ts";
 import { DISABLE_SERVICELB_HINT, otherWriterRemedy } from "../../controller/ipam/rules/other-writers.ts";
-import { outsidePoolProblems } from "../../controller/view/addresses.ts";
+import { isManagedByBerth } from "../../controller/ipam/rules/requests.ts";
+import { mayManageClassLess, outsidePoolProblems } from "../../controller/view/addresses.ts";
 import { markPodsForbiddenMessage } from "../../controller/view/dead-nodes.ts";
 import {
   findDhcpCauses,
@@ -117,12 +118,18 @@ export function hasOtherDataPlane({ proxy, daemonSets = [] }: ClusterEnvironment
   return proxy?.mode === "ipvs" || texts.some((text) => PROXY_REPLACEMENT.test(text));
 }
 
-export function runChecks(snapshot: Snapshot, environment: ClusterEnvironment): readonly Finding[] {
+/** @param isClassOnly Berth leaves Services without a loadBalancerClass to another load balancer, as in a trial. */
+export function runChecks(
+  snapshot: Snapshot,
+  environment: ClusterEnvironment,
+  isClassOnly = environment.isInstalled && !mayManageClassLess(snapshot.services),
+): readonly Finding[] {
+  const services = snapshot.services.filter((service) => isManagedByBerth(service, !isClassOnly));
   const generalFindings = [
     checkVersion(environment),
     checkKubeProxy(snapshot, environment),
-    ...checkOtherLoadBalancers(environment),
-    ...checkStatusWriters(snapshot, environment),
+    ...checkOtherLoadBalancers(environment).map((one) => (isClassOnly && !one.isGood ? warning(one.message) : one)),
+    ...checkStatusWriters({ ...snapshot, services }, environment),
   ];
   if (!environment.isInstalled) {
     const message =

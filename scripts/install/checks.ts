@@ -86,11 +86,11 @@ export function checkPool(pool: Pool, nodes: readonly LinuxNode[], speakerSubnet
   });
 }
 
-/** The checks that `kubectl berth doctor` makes before Berth is installed. */
-export function checkCluster(cluster: Snapshot, environment: ClusterEnvironment): string[] {
-  const findings = runChecks(cluster, { ...environment, isInstalled: false });
+/** The checks that `kubectl berth doctor` makes before Berth is installed. A trial accepts other load balancers. */
+export function checkCluster(cluster: Snapshot, environment: ClusterEnvironment, isTrial = false): string[] {
+  const findings = runChecks(cluster, { ...environment, isInstalled: false }, isTrial);
   const problems = findings.filter(({ isGood }) => !isGood).map(({ message }) => message);
-  if (problems.some((problem) => problem.includes(DISABLE_SERVICELB_HINT))) return problems;
+  if (isTrial || problems.some((problem) => problem.includes(DISABLE_SERVICELB_HINT))) return problems;
   return [...problems, ...checkServiceLb(cluster.nodes.map(({ meta }) => meta))];
 }
 

@@ -19,14 +19,18 @@ import { IMPORTED, type ImageSource } from "./image.ts";
  * "true". Helm keeps release labels through upgrades.
  */
 const LABEL = "berth.dev/make-install";
+const TRIAL_LABEL = "berth.dev/trial";
 const RELEASE = ["berth", `--namespace=${DEFAULT_NAMESPACE}`];
 
 const LIST = ["list", "--deployed", "--failed", "--pending", "--filter=^berth$", "--output=json", ...RELEASE.slice(1)];
+
+export const DEFAULT_POOL = { name: "default" };
 
 export interface Release {
   readonly pools: Json | undefined;
   /** False if Helm failed, perhaps before it created the pools. */
   readonly isDeployed: boolean;
+  readonly isTrial: boolean;
   readonly tag: string;
   readonly source: ImageSource;
 }
@@ -51,7 +55,8 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
     const built: ImageSource =
       repository === IMPORTED.repository ? IMPORTED : { kind: "push", repository, isPlainHttp };
     const source: ImageSource = withExistingImage ? { kind: "existing", repository, tag } : built;
-    return { pools: values["pools"], isDeployed: status === "deployed", tag, source };
+    const isTrial = (await find(`--selector=${TRIAL_LABEL}=true`)) !== undefined;
+    return { pools: values["pools"], isDeployed: status === "deployed", isTrial, tag, source };
   }
   const path = apiPath("rbac.authorization.k8s.io/v1", "clusterrolebindings", { name: "berth-speaker" });
   const binding = await ignoreNotFound(api.get(path));
@@ -64,9 +69,14 @@ export async function readRelease(api: KubeApi, { helm }: Tools): Promise<Releas
 
 /**
  * Returns the chart's `pools`. Addresses that were edited with kubectl are kept, and deleted pools stay deleted, although
- * the chart would undo both. POOL replaces the pool "default"'s addresses of the IP families that it names.
+ * the chart would undo both. POOL replaces the `target` pool's addresses of the IP families that it names.
  */
-export function planPools(release: Release | undefined, live: readonly IPPool[], pool: Pool | undefined) {
+export function planPools(
+  release: Release | undefined,
+  live: readonly IPPool[],
+  pool: Pool | undefined,
+  target = DEFAULT_POOL,
+) {
   const withLiveAddresses = (entry: Json): Record<string, Json | undefined> => {
     const spec = live.find(({ meta }) => meta.name === fields(entry)["name"])?.raw;
     if (spec === undefined) return fields(entry);
@@ -77,7 +87,7 @@ export function planPools(release: Release | undefined, live: readonly IPPool[],
   const deleted = stored.filter((entry) => !pools.includes(entry)).map(({ name }) => `${name}`);
   if (pool === undefined)
     return { pools: Array.isArray(release?.pools) ? pools : undefined, deleted, isChanged: false };
-  const before = pools.find(({ name }) => name === "default") ?? withLiveAddresses({ name: "default" });
+  const before = pools.find(({ name }) => name === target.name) ?? withLiveAddresses(target);
   const families = pool === "dhcp" ? [4] : pool.map(({ range }) => range.family);
   const kept = texts(before["addresses"]).filter((text) => !families.includes(text.includes(":") ? 6 : 4));
   const addresses = [...(pool === "dhcp" ? [] : pool.map(({ text }) => text)), ...kept];
@@ -89,7 +99,7 @@ export function planPools(release: Release | undefined, live: readonly IPPool[],
   );
   return {
     pools: pools.includes(before) ? pools.with(pools.indexOf(before), after) : [...pools, after],
-    deleted: deleted.filter((name) => name !== "default"),
+    deleted: deleted.filter((name) => name !== target.name),
     isChanged: !isSame,
   };
 }
@@ -122,13 +132,17 @@ export async function removeReplacedFields(
 
 interface Change {
   readonly isNew: boolean;
+  readonly isTrial: boolean;
   readonly source: ImageSource;
   readonly tag: string;
   readonly values: object;
 }
 
 /** Helm does not wait for the speakers, because it would time out while a node is off. */
-export async function applyRelease({ kubectl, helm }: Tools, { isNew, source, tag, values }: Change): Promise<void> {
+export async function applyRelease(
+  { kubectl, helm }: Tools,
+  { isNew, isTrial, source, tag, values }: Change,
+): Promise<void> {
   console.log(`${isNew ? "Installing" : "Upgrading"} the Helm release berth in ${DEFAULT_NAMESPACE}`);
   // Helm 3's --create-namespace would not set this label.
   const metadata = { name: DEFAULT_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "privileged" } };
@@ -136,7 +150,7 @@ export async function applyRelease({ kubectl, helm }: Tools, { isNew, source, ta
   if (isNew) await kubectl(["apply", "--server-side", "--filename=-"], namespace);
   const image = { repository: source.repository, tag };
   const label = source.kind === "existing" ? "existing" : source.kind === "push" && source.isPlainHttp ? "http" : true;
-  const flags = ["--install", "--reset-then-reuse-values", `--labels=${LABEL}=${label}`];
+  const flags = ["--install", "--reset-then-reuse-values", `--labels=${LABEL}=${label},${TRIAL_LABEL}=${isTrial}`];
   const input = JSON.stringify({ ...values, image });
   // After Ctrl+C, Helm needs its output pipes until it has marked the release as failed. A pending one blocks upgrades.
   const outliveHelm = (): void => {};

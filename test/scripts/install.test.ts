@@ -12,6 +12,7 @@ import {
   requireImportable,
 } from "../../scripts/install/image.ts";
 import { planPools, readRelease } from "../../scripts/install/release.ts";
+import { checkTrialPool, chooseTrial } from "../../scripts/install/trial.ts";
 import { fakeApiFor, HEALTHY_CLUSTER } from "../cli/fixtures.ts";
 import { pool, service } from "../objects.ts";
 
@@ -164,6 +165,7 @@ describe("the chart's pools on a second run", () => {
   const release = {
     pools: [{ name: "default", addresses, priority: 5 }, other],
     isDeployed: true,
+    isTrial: false,
     tag: "old",
     source: IMPORTED,
   };
@@ -199,5 +201,34 @@ describe("the chart's pools on a second run", () => {
 
   test("stay unset if the user manages them outside the chart", () => {
     expect(planPools({ ...release, pools: undefined }, [], undefined).pools).toBeUndefined();
+  });
+});
+
+describe("TRIAL", () => {
+  test("is chosen by the first run, and never changes", () => {
+    expect([undefined, false, true].map((wasTrial) => chooseTrial("", wasTrial))).toEqual([false, false, true]);
+    expect([chooseTrial("1", undefined), chooseTrial("yes", true), chooseTrial("0", false)]).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    expect(() => chooseTrial("1", false)).toThrow("leave out TRIAL");
+    expect(() => chooseTrial("0", true)).toThrow("helm uninstall");
+    expect(() => chooseTrial("metallb", undefined)).toThrow('TRIAL: invalid value "metallb"');
+  });
+
+  test("accepts the other load balancer, but neither its addresses nor other problems", async () => {
+    const services = [
+      service("theirs", { ip: "10.0.0.50", writer: "controller" }),
+      service("ours", { ip: "10.0.0.60", spec: { loadBalancerClass: "berth.dev/l2" } }),
+    ];
+    const api = fakeApiFor({ ...HEALTHY_CLUSTER, services, ipaddresspools: [pool("home", ["10.0.0.64/28"])] });
+    const cluster = await readCluster(api);
+    const daemonSets = [{ name: "metallb-system/speaker", images: [], env: [] }];
+    const environment = { version: "v1.28.0", proxy: undefined, daemonSets, isInstalled: false };
+    expect(checkCluster(cluster, environment, true)).toEqual([expect.stringContaining("v1.28.0 is not supported")]);
+    const check = async (text: string) => (await checkTrialPool(api, cluster, parsePool(text, nodes))).join();
+    expect(await check("10.0.0.50-64")).toContain("overlaps MetalLB's pool home, the Service default/theirs");
+    expect(await check("10.0.0.51-63")).toBe("");
   });
 });

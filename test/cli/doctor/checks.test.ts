@@ -59,6 +59,14 @@ test.each<readonly [string, Lists, RegExp]>([
   expect(await faults(changes)).toEqual([expect.stringMatching(message)]);
 });
 
+test("accepts another load balancer while Berth serves only its own class", async () => {
+  const theirs = service("theirs", { ip: "10.0.0.99", writer: "controller" });
+  const check = (spec: object) =>
+    faults({ services: [written("berth-controller", "10.0.0.10", spec), theirs] }, running("metallb-system/speaker"));
+  expect(await check({ loadBalancerClass: "berth.dev/l2" })).toEqual([]);
+  expect((await check({})).join()).toMatch(/MetalLB speakers are running.*default\/theirs/);
+});
+
 test("finds no problem in a healthy cluster", async () => {
   expect(await faults({ services: [written("berth-controller")] })).toEqual([]);
 });
