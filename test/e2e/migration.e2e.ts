@@ -62,7 +62,7 @@ async function reachableAddresses(): Promise<readonly string[]> {
 
 test("during a trial, Berth serves one Service and MetalLB's Services are undisturbed", async () => {
   const { commands, manifest } = documentedSteps("Try Berth beside MetalLB");
-  const [install, uninstall] = commands;
+  const [, install, uninstall] = commands;
   const clients = (await reachableAddresses()).map((address) => lab.connect("c1", target(address), { everyMs: 200 }));
   const objects = () => Promise.all(names.map((name) => berth.service(name, tenant.ns)));
   const before = await objects();
