@@ -79,6 +79,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "helm-upgrade": 550,
   "helm-values": 65,
   install: 420,
+  "install-existing": 240,
   interfaces: 170,
   /** Tests the lab itself, including its ways of injecting faults. */
   lab: 90,

@@ -14,6 +14,7 @@ import { ensurePackages } from "../lab/toolchain/packages.ts";
 import { isPodReady } from "./api-objects.ts";
 import { berthNamespace, manifestPath } from "./berth.ts";
 import { useHelmRelease } from "./helm-release.ts";
+import { expectReady, installer, makeIn, metallbDaemonSet } from "./installer.ts";
 import { expectNoDisruption } from "./undisturbed.ts";
 
 const POOL = "POOL=10.99.0.232-10.99.0.235";
@@ -21,18 +22,9 @@ const ns = "install";
 
 jest.setTimeout(600_000);
 const { lab, berth, tenant, release, onCleanUp } = useHelmRelease(ns, 4);
-const options = { env: { ...process.env, KUBECONFIG: lab.kubeconfigPath }, timeoutMs: 500_000 };
-
-/** `--old-file` keeps make from running npm in a copy of the repository. */
-const makeIn = (directory: string) => ["make", "-s", "-C", directory, "--old-file=node_modules/.installed", "install"];
-const install = (...variables: readonly string[]) => run([...makeIn(root), ...variables], options);
+const { options, install, values } = installer(lab, release);
 const importPods = () =>
   berth.kubectl("-n", "kube-system", "get", "pods", "-l", "berth.dev/import-image", "-o", "name");
-const values = async () => JSON.parse(await release.run("get", "values", "berth", "-n", berthNamespace, "-o", "json"));
-
-function expectReady({ code, stdout, stderr }: Output): void {
-  expect({ code, stdout, stderr }).toMatchObject({ code: 0, stdout: expect.stringContaining("Berth is ready") });
-}
 
 async function pinnedTags(node: string): Promise<string[]> {
   const ctr = ["ctr", "--address", nodePaths(node).socket, "--namespace", "k8s.io"];
@@ -62,15 +54,13 @@ beforeAll(() => tenant.deploy("web", ["n2"]));
 onCleanUp(() => addNode("n3"));
 
 test("refuses a wrong pool and a competing load balancer, and changes nothing", async () => {
-  const labels = { app: "metallb" };
-  const containers = [{ name: "speaker", image: "lab.local/metallb/speaker:1" }];
-  const template = { metadata: { labels }, spec: { nodeSelector: { "no-such-label": "true" }, containers } };
-  const spec = { selector: { matchLabels: labels }, template };
-  await berth.apply({ apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "speaker", namespace: ns }, spec });
+  await berth.apply(metallbDaemonSet(ns));
   const { code, stdout, stderr } = await install("POOL=192.168.1.200-192.168.1.220");
   await berth.kubectl("-n", ns, "delete", "daemonset", "speaker");
   expect({ code, stdout }).toEqual({ code: 2, stdout: "Installing Berth in the kubectl context berth-lab\n" });
-  expect(stderr).toMatch(/MetalLB speakers are running.*\n.*outside the nodes' subnet.*n1 10\.99\.0\.11.*\n.*FORCE=1/);
+  expect(stderr).toMatch(
+    /MetalLB speakers are running.*\n.*outside the nodes' subnet.*n1 10\.99\.0\.11.*\n.*TRIAL=1.*FORCE=1/,
+  );
   expect(await berth.kubectl("get", "namespace", berthNamespace, "--ignore-not-found")).toBe("");
 });
 
@@ -100,6 +90,7 @@ test("one command gives a pending Service a working address", async () => {
   await berth.kubectl("delete", "node", "n3");
   const output = await install(POOL);
   expectReady(output);
+  expect(output.stdout).toMatch(/kubectl-berth\n\nIPPool default: 10.99.0.232-10.99.0.235\n/);
   expect(output.stdout).toContain(`export KUBECONFIG=${lab.kubeconfigPath}`);
   expect(await release.reachableAddress()).toMatch(/^10\.99\.0\.23[2-5]$/);
   const { image, speaker } = await values();
