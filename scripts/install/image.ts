@@ -1,7 +1,6 @@
 /** Builds the image for the nodes, and pushes it to a registry or imports it on each node. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeApi } from "../../lib/kube/api.ts";
 import { apiPath } from "../../lib/kube/path.ts";
@@ -9,16 +8,12 @@ import { fields, items } from "../../lib/model/decode.ts";
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { findProgram } from "../../test/lab/host/run.ts";
 import { ensurePackages } from "../../test/lab/toolchain/packages.ts";
-import { writeArchive } from "../image/archive.ts";
-import { imageDirectory, importPodImage, packageVersion } from "../image/names.ts";
+import { buildInstallImage } from "../image/install-image.ts";
+import { importPodImage, installArchivePath, localRepository } from "../image/names.ts";
 import { platformNames } from "../image/platform.ts";
-import { buildRootFs } from "../image/root-fs.ts";
-import { preparePlatforms } from "../image/tools.ts";
 import { type LinuxNode, readNodes } from "./checks.ts";
 import { command, type Tools, warn } from "./commands.ts";
 
-export const LOCAL_REPOSITORY = "localhost/berth";
-const ARCHIVE = join(imageDirectory, "berth-install.tar");
 const POD_LABEL = "berth.dev/import-image";
 const POD_START_MS = 180_000;
 
@@ -29,7 +24,7 @@ export type ImageSource =
   | { readonly kind: "existing"; readonly repository: string; readonly tag: string };
 type Registry = Extract<ImageSource, { kind: "push" }>;
 
-export const IMPORTED: ImageSource = { kind: "import", repository: LOCAL_REPOSITORY };
+export const IMPORTED: ImageSource = { kind: "import", repository: localRepository };
 
 /** Parses INSTALL_IMAGE and REGISTRY. Without either, the previous run's choice remains. */
 export function chooseImageSource(image: string, registry: string, previous: ImageSource = IMPORTED): ImageSource {
@@ -65,14 +60,7 @@ export async function buildImage(nodes: readonly LinuxNode[]): Promise<string> {
   }
   const list = [...new Set(nodes.map(({ info }) => `linux/${info["architecture"]}`))].sort().join(",");
   console.log(`Building the image for ${list}`);
-  const platforms = preparePlatforms(list);
-  if (typeof platforms === "string") throw new BerthError("os", platforms);
-  for (const platform of platforms) await buildRootFs(platform);
-  const tagOf = (digest: string): string => `build-${digest.replace("sha256:", "").slice(0, 12)}`;
-  const name = (digest: string): string => `${LOCAL_REPOSITORY}:${tagOf(digest)}`;
-  return tagOf(
-    writeArchive(platforms, { name, version: packageVersion, createdAt: new Date(0), path: ARCHIVE }).digest,
-  );
+  return buildInstallImage(list);
 }
 
 /** Returns the tag of an image that the nodes have or can pull. The cluster changes only after a successful build. */
@@ -105,10 +93,12 @@ async function buildAndPush({ repository, isPlainHttp }: Registry, nodes: readon
   // The policy concerns the signature of the source, which was just built here.
   const skopeo = command(findProgram("skopeo") ?? "skopeo", "--insecure-policy");
   const flags = ["--all", "--quiet", `--dest-tls-verify=${!isPlainHttp}`];
-  await skopeo(["copy", ...flags, `oci-archive:${ARCHIVE}`, `docker://${repository}:${tag}`]).catch((cause) => {
-    const remedy = "Log in with skopeo login or docker login. For a plain HTTP registry, write REGISTRY=http://HOST";
-    throw new BerthError("os", `cannot push to ${repository}: ${BerthError.from(cause).message}\n${remedy}`);
-  });
+  await skopeo(["copy", ...flags, `oci-archive:${installArchivePath}`, `docker://${repository}:${tag}`]).catch(
+    (cause) => {
+      const remedy = "Log in with skopeo login or docker login. For a plain HTTP registry, write REGISTRY=http://HOST";
+      throw new BerthError("os", `cannot push to ${repository}: ${BerthError.from(cause).message}\n${remedy}`);
+    },
+  );
   return tag;
 }
 
@@ -132,7 +122,7 @@ images="$1 --namespace k8s.io images"
 $images import -
 $images label "$2" io.cri-containerd.pinned=pinned
 [ "$2" != "$3" ] || exit 0
-for old in $($images list --quiet 'name~=^${LOCAL_REPOSITORY}:build-'); do
+for old in $($images list --quiet 'name~=^${localRepository}:build-'); do
   [ "$old" = "$2" ] || [ "$old" = "$3" ] || $images label "$old" io.cri-containerd.pinned=
 done`;
 
@@ -185,18 +175,18 @@ async function untilRunning(api: KubeApi, node: string, pod: string): Promise<bo
 async function importImage(api: KubeApi, tools: Tools, nodes: readonly LinuxNode[], options: ImportOptions) {
   const { tag, installedTag, podImage = importPodImage } = options;
   const kubectl: Tools["kubectl"] = (args, input) => tools.kubectl(["--namespace=kube-system", ...args], input);
-  const archive = readFileSync(ARCHIVE);
+  const archive = readFileSync(installArchivePath);
   const importOn = async ({ name, isReady, info }: LinuxNode): Promise<void> => {
     const create = ["create", "--filename=-", "--output=jsonpath={.metadata.name}"];
     const pod = isReady ? await kubectl(create, JSON.stringify(importPod(name, podImage))) : undefined;
     if (pod === undefined || !(await untilRunning(api, name, pod)))
       return warn(`${name} is not Ready, so it gets no image and no speaker. Run make install again when it is back`);
     const ctr = info["containerRuntimeVersion"]?.includes("-k3s") ? "k3s ctr" : "ctr";
-    const script = ["-ec", IMPORT_SCRIPT, "sh", ctr, ...[tag, installedTag].map((one) => `${LOCAL_REPOSITORY}:${one}`)];
+    const script = ["-ec", IMPORT_SCRIPT, "sh", ctr, ...[tag, installedTag].map((one) => `${localRepository}:${one}`)];
     await kubectl(["exec", "--stdin", pod, "--", "chroot", "/host", "/bin/sh", ...script], archive);
     console.log(`Imported and pinned on ${name}`);
   };
-  console.log(`Importing ${LOCAL_REPOSITORY}:${tag} through a short-lived privileged pod on each node (${podImage})`);
+  console.log(`Importing ${localRepository}:${tag} through a short-lived privileged pod on each node (${podImage})`);
   await withPodRemoval(tools.context, async () => {
     const failures: string[] = [];
     const queue = nodes.values();
