@@ -153,11 +153,16 @@ const NAMES: Readonly<Record<string, string>> = {
   "6/10": "BFD down",
 };
 
+/** FRR 10.3 reports this as 6/0, and 10.7 as 5/0. Neither code is specific to it. */
+const CHECK_ROUTER_IPV6 = `FRR sends this if IPv6 unicast is active for this node but the router's interface has no IPv6 address, so add one or deactivate IPv6 unicast; otherwise ${SEE_LOG}`;
+
 const REMEDIES: Readonly<Record<string, string>> = {
   "2/6": "raise spec.holdSeconds to the router's minimum",
   "2/7": "enable IPv4 and IPv6 unicast for this node on the router, or turn off its strict capability check",
   "2/11": "Berth sends no BGP role, so turn off the router's strict role check for this node",
   "4/0": "check the node's load and the network path, or raise spec.holdSeconds",
+  "5/0": CHECK_ROUTER_IPV6,
+  "6/0": CHECK_ROUTER_IPV6,
   "6/1": "raise the router's prefix limit for this node",
   "6/2": CHECK_NEIGHBOUR,
   "6/3": CHECK_NEIGHBOUR,

@@ -290,6 +290,11 @@ describe("the status", () => {
     expect(session.status.reason).toBe("ClosedByRouter");
   });
 
+  test.each(["0500", "0600"])("explains notification %s, which FRR sends if it has no IPv6 address", (code) => {
+    const { message } = new SimulatedSession().connect().receive(wireMessage(3, code)).status;
+    expect(message).toContain("no IPv6 address, so add one or deactivate IPv6 unicast");
+  });
+
   test("quotes the router's shutdown text, cleaned and shortened", () => {
     const text = Buffer.from(`Störung\n\u001b[2J"<b>\u202e${"x".repeat(200)}`);
     const session = new SimulatedSession()
