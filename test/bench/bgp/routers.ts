@@ -8,7 +8,10 @@ import { createOpenbgpdParser, parseGobgpChanges, parseRouteChange, type RouteCh
 export const ROUTER_ASN = 64500;
 export const NODE_ASN = 64512;
 
-/** The routers offer BFD at 100 ms, so that the BGPPeer alone decides whether and how fast BFD runs. */
+/**
+ * The routers offer BFD at 100 ms, so that the BGPPeer alone decides whether and how fast BFD runs. That needs a listen
+ * range, because FRR 10.3 refuses a named neighbour until BFD is up. With FRR 10.7, the range defeats graceful restart.
+ */
 export const ROUTER_CONFIGS = {
   frr: `
 log timestamp precision 3

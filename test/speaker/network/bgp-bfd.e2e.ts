@@ -1,6 +1,6 @@
 /** BFD against FRR and BIRD. Each test has its own router and namespaces, and several run at once. Needs root. */
 import { afterAll, beforeAll, describe, expect, jest, test } from "@jest/globals";
-import type { ForwardingRouterKind } from "../../lab/addons/routers.ts";
+import type { ForwardingRouterKind, Router } from "../../lab/addons/routers.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 import { sessionConfig } from "../bgp/protocol/fixtures.ts";
 import { BfdNetwork, type BfdProcess } from "./bfd-harness.ts";
@@ -30,8 +30,6 @@ router bgp 64500
  neighbor nodes bfd
  ${isMultihop ? "neighbor nodes ebgp-multihop\n neighbor nodes update-source 198.51.100.9" : ""}
  ${neighbour ? `neighbor ${neighbour} peer-group nodes` : "bgp listen range 192.0.2.0/24 peer-group nodes"}
- address-family ipv6 unicast
-  neighbor nodes activate
 `,
   bird: ({ neighbour = "range 192.0.2.0/24", isMultihop }) => `
 protocol device {}
@@ -58,6 +56,15 @@ afterAll(async () => {
   removeNamespaces();
 });
 
+/**
+ * No configuration suits every FRR. 10.3 resets a named neighbour's first BFD session, and later versions refuse a
+ * restarted speaker from a listen range until the restart time ends.
+ */
+async function needsNamedNeighbour(router: Router): Promise<boolean> {
+  const version = await router.command("show version");
+  return version.localeCompare("FRRouting 10.4", "en", { numeric: true }) >= 0;
+}
+
 async function setUp(kind: ForwardingRouterKind, peering: Peering = {}) {
   const network = new BfdNetwork();
   networks.push(network);
@@ -67,6 +74,8 @@ async function setUp(kind: ForwardingRouterKind, peering: Peering = {}) {
     network.startRouter(kind, CONFIGS[kind](peering)),
     network.startEngine(),
   ]);
+  if (kind === "frr" && peering.neighbour === undefined && (await needsNamedNeighbour(router)))
+    await router.command("configure\nrouter bgp\nneighbor 192.0.2.1 peer-group nodes");
   const untilRoute = (nextHops: readonly string[]) =>
     eventually(async () => expect(await router.nextHops(VIP)).toEqual(nextHops), 20_000);
   const untilRouterShows = (pattern: RegExp) =>
@@ -194,7 +203,10 @@ test.concurrent("while the router rejects BGP, BFD starts only with the third co
 
 // FRR 8.4 and BIRD 2.0 take the node's AdminDown for a failure, so the other order resets the BGP session once.
 test.concurrent("IPv6: BGP stays up when FRR shuts BFD down and the node then removes it", async () => {
-  const { router, engine, untilRouterShows } = await setUp("frr", { neighbour: "2001:db8::1" });
+  const { router, engine, untilRouterShows } = await setUp("frr");
+  // FRR 10.3 would reset a named neighbour's first BFD session.
+  const range = "bgp listen range 2001:db8::/64 peer-group nodes";
+  await router.command(`configure\nrouter bgp\n${range}\naddress-family ipv6 unicast\nneighbor nodes activate`);
   const config = configOf("2001:db8::9");
   await engine.command({ configure: [{ config, bfd: { intervalMs: 1_000, multiplier: 3 } }] });
   await engine.until(UP);

@@ -1,6 +1,6 @@
 /** FRR. A command is one of vtysh, or several on a line each. */
 import { isIP } from "node:net";
-import { runOrThrow, waitUntil } from "../../host/run.ts";
+import { runOrThrow, shellQuote, waitUntil } from "../../host/run.ts";
 import type { Installation, RouterDriver } from "./installation.ts";
 
 /** FRR insists on the group frrvty, and writes below /run and /var/tmp. FRR 10 also creates /var/lib/frr. */
@@ -20,7 +20,9 @@ const DAEMONS = [
 ] as const;
 
 function program(installation: Installation, path: string, ...args: readonly string[]): string[] {
-  return installation.withMounts(MOUNTS, installation.program(path, "--vty_socket", installation.directory, ...args));
+  // The libyang of FRR 10.7 reads its modules from /usr/share/yang.
+  const mounts = `${MOUNTS}; mount -n --bind ${shellQuote(installation.tree)}/usr/share /usr/share`;
+  return installation.withMounts(mounts, installation.program(path, "--vty_socket", installation.directory, ...args));
 }
 
 function vtysh(installation: Installation, ...args: readonly string[]): string[] {

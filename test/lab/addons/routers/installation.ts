@@ -46,13 +46,13 @@ interface KernelRoute extends KernelNextHop {
 
 export class Installation {
   readonly directory = mkdtempSync(join(tmpdir(), "berth-router-"));
-  readonly #tree: string;
+  readonly tree: string;
   readonly #namespace: string;
   readonly #spawn: (argv: readonly string[]) => Spawned;
   readonly #daemons: Spawned[] = [];
 
   constructor(tree: string, namespace: string, spawn: (argv: readonly string[]) => Spawned) {
-    this.#tree = tree;
+    this.tree = tree;
     this.#namespace = namespace;
     this.#spawn = spawn;
   }
@@ -69,11 +69,11 @@ export class Installation {
 
   /** The command line for a program of the packages. Debian 13 has moved those in bin/ and sbin/ below usr/. */
   program(path: string, ...args: readonly string[]): string[] {
-    const libraries = libraryPath(this.#tree)
+    const libraries = libraryPath(this.tree)
       .split(delimiter)
       .flatMap((directory) => [directory, join(directory, "frr")]);
-    const file = existsSync(join(this.#tree, path)) ? join(this.#tree, path) : join(this.#tree, "usr", path);
-    return [...loaderCommand(this.#tree, libraries), file, ...args];
+    const file = existsSync(join(this.tree, path)) ? join(this.tree, path) : join(this.tree, "usr", path);
+    return [...loaderCommand(this.tree, libraries), file, ...args];
   }
 
   /** Runs a command line in a private mount namespace, after a script in which $0 is the router's directory. */
