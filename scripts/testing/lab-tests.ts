@@ -124,6 +124,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "tests/guest": 400,
   /** `make demo` without root, capabilities or Go. */
   "tests/demo": 150,
+  /** The manual's FRR example with three versions of FRR, including their download. */
+  "tests/docs/frr": 90,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */

@@ -60,6 +60,7 @@ export const REQUIREMENTS: Readonly<Record<string, readonly Probe[]>> = {
   "test/demo/*.e2e.ts": [...network, missingForUserNamespace, apt, kubernetes],
   "test/deploy/alerts.e2e.ts": [apt, addon],
   "test/deploy/chart/*.e2e.ts": [missingGo],
+  "test/docs/frr/*.e2e.ts": [...network, mirror],
   "test/e2e/{allocation,crds,matrix,smoke}.e2e.ts": lab,
   "test/e2e/*.e2e.ts": [...lab, apt],
   "test/guest/*.e2e.ts": [...network, apt, kubernetes],

@@ -7,6 +7,13 @@ export function readPage(name: string): string {
   return readFileSync(new URL(`docs/${name}`, ROOT), "utf8");
 }
 
+/** A page's code blocks in a language. Throws if it has none. */
+export function codeBlocks(name: string, language: string): readonly [string, ...string[]] {
+  const [first, ...others] = readPage(name).match(new RegExp(`(?<=^\`\`\`${language}\n)[^\`]+`, "gm")) ?? [];
+  if (first === undefined) throw new Error(`docs/${name} has no ${language} block`);
+  return [first, ...others];
+}
+
 /** The anchors that GitHub generates for the headings. */
 function anchorsOf(text: string): readonly string[] {
   return [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>

@@ -13,7 +13,7 @@ const network = useBgpNetwork(fixture, {
   peers: { router: PEER, bird: PEER },
   config: (text, kind) =>
     kind === "frr"
-      ? text.replace(" bgp listen range", " neighbor nodes bfd\n$&")
+      ? text.replace("remote-as 64512", "$&\n neighbor nodes bfd")
       : text.replace("protocol bgp nodes {", "protocol bfd {}\n$&\n  bfd;"),
 });
 let addresses: readonly string[];

@@ -4,7 +4,7 @@
  */
 import { beforeAll, expect } from "@jest/globals";
 import { loadAll } from "js-yaml";
-import { readPage } from "../docs/pages.ts";
+import { codeBlocks } from "../docs/pages.ts";
 import { type ForwardingRouterKind, Router } from "../lab/addons/routers.ts";
 import type { Lab } from "../lab/lab.ts";
 import { createRemoteSegment, ROUTER_HOSTS, removeRemoteSegment } from "../lab/network/remote-segment.ts";
@@ -15,16 +15,14 @@ import { bgpPeer, withLabSubnets } from "./manifests.ts";
 
 export const ALL_NODES = ["n1", "n2", "n3"] as const;
 
-/** The page's code block in a language, with the lab's subnets. */
-export function documented(language: "yaml" | "frr" | "bird"): string {
-  const block = new RegExp(`^\`\`\`${language}\n([^\`]+)`, "m").exec(readPage("bgp.md"))?.[1];
-  if (block === undefined) throw new Error(`docs/bgp.md has no ${language} block`);
-  return withLabSubnets(block);
+/** The page's configuration of a router for both IP families, with the lab's subnets. */
+export function documented(kind: ForwardingRouterKind): string {
+  return withLabSubnets(codeBlocks("bgp.md", kind).join(""));
 }
 
 /** The BGPPeer "router", which is FRR, and the IPPool "routed". */
 export function documentedObjects(): readonly object[] {
-  return loadAll(documented("yaml")) as object[];
+  return loadAll(withLabSubnets(codeBlocks("bgp.md", "yaml")[0])) as object[];
 }
 
 interface BgpOverrides {

@@ -25,11 +25,8 @@ router bgp 64501
 
 const fixture = useTenant(ns);
 const { lab, berth, tenant, onCleanUp } = fixture;
-// FRR 8.4 does not apply a changed password to a listen range, so each node is a neighbour.
-const neighbours = lab.nodes.map(({ ipv4 }) => `neighbor ${ipv4} peer-group nodes`);
 const network = useBgpNetwork(fixture, {
-  config: (text) =>
-    text.replace(/bgp listen range .*/, [`neighbor nodes password ${FIRST}`, ...neighbours].join("\n ")),
+  config: (text) => text.replace("remote-as 64512", `$&\n neighbor nodes password ${FIRST}`),
   peers: { router: { passwordSecret: SECRET } },
 });
 let unnumbered: Router | undefined;

@@ -40,7 +40,10 @@ beforeAll(async () => {
   shell = await UserShell.open(lab);
   const host = lab.host(ROUTER_HOSTS.frr);
   await createRemoteSegment([host]);
-  const config = documented("frr").replace(" bgp listen", (line) => ` neighbor nodes password ${PASSWORD}\n${line}`);
+  const config = documented("frr").replace(
+    "remote-as 64512",
+    (text) => `${text}\n neighbor nodes password ${PASSWORD}`,
+  );
   router = await startRouter(lab, "frr", config);
   await installMetallb(berth, metallb, configuration(host.ipv4));
   await tenant.deployBackends();

@@ -21,6 +21,7 @@ describe("CI", () => {
     "test/{demo,e2e,guest}/**",
     "test/controller/{crash,mutation,random}/**",
     "test/deploy/chart/**",
+    "test/docs/frr/**",
     "test/scripts/release/**",
     "test/sim/{exhaustive,long-runs}/**",
   ];

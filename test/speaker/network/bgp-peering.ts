@@ -1,6 +1,12 @@
 /** A node and a real router in namespaces of their own, so that tests can run at once. */
 import { expect } from "@jest/globals";
-import { Router, type RouterKind, type RouterPeering, routerConfig } from "../../lab/addons/routers.ts";
+import {
+  type FrrRelease,
+  Router,
+  type RouterKind,
+  type RouterPeering,
+  routerConfig,
+} from "../../lab/addons/routers.ts";
 import { EngineProcess, eventually } from "./bgp-harness.ts";
 import { addAddresses, removeNamespaces, run } from "./namespaces.ts";
 
@@ -23,7 +29,8 @@ const SHOW_ROUTE: Readonly<Record<RouterKind, (address: string, family: string, 
   openbgpd: (address) => `show rib detail ${address}`,
 };
 
-const cleanups: (() => Promise<void>)[] = [];
+/** What `tearDown` runs. */
+export const cleanups: (() => Promise<unknown>)[] = [];
 let namespaces = 0;
 
 export function requireRoot(): void {
@@ -68,8 +75,9 @@ export async function startRouter(
   kind: RouterKind,
   config: string,
   { node, namespace }: ReturnType<typeof createLink>,
+  frrRelease?: FrrRelease,
 ) {
-  const router = await Router.start({ kind, namespace, config });
+  const router = await Router.start({ kind, namespace, config, frrRelease });
   cleanups.push(() => router.stop());
   /** Resolves once the process reads commands, so that a slow start counts against no timeout. */
   const startEngine = async () => {
