@@ -11,7 +11,7 @@ import {
 import { findBrowser } from "../../test/lab/toolchain/browser.ts";
 import { debianMirror } from "../../test/lab/toolchain/debian-release.ts";
 import { ensurePackages, missingPackages } from "../../test/lab/toolchain/packages.ts";
-import { prepareToolchain } from "../../test/lab/toolchain/toolchain.ts";
+import { prepareKubernetes } from "../../test/lab/toolchain/toolchain.ts";
 import { root } from "./stages.ts";
 
 /** Returns undefined, or a phrase that completes "needs …". */
@@ -40,7 +40,7 @@ const shells = tries("zsh, fish and script to be installed", async () => {
   await ensurePackages(console.log, { zsh: "zsh", fish: "fish" });
   for (const program of ["zsh", "fish", "script"]) await runOrThrow([program, "--version"]);
 });
-const kubernetes = tries("a download of Kubernetes, or Go to compile it", () => prepareToolchain(console.log));
+const kubernetes = tries("a download of Kubernetes, or Go to compile it", () => prepareKubernetes(console.log));
 const labPrograms: Probe = () => {
   const names = missingPackages(searchPath.split(delimiter), existsSync).join(", ");
   return tries(`the packages ${names}`, () => ensurePackages(console.log))();

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "@jest/gl
 import { fields } from "../../lib/model/decode.ts";
 import { MOVE_TO_ANNOTATION } from "../../lib/model/virtual-ip.ts";
 import { run, waitFor, writeScript } from "../lab/host/run.ts";
-import { prepareToolchain } from "../lab/toolchain/toolchain.ts";
+import { prepareKubernetes } from "../lab/toolchain/toolchain.ts";
 import { type FakeServer, json, startFakeServer } from "../lib/kube/fake-server.ts";
 import { startConnectProxy } from "./connect-proxy.ts";
 import { HEALTHY_CLUSTER } from "./fixtures.ts";
@@ -29,7 +29,7 @@ const berth = (line: string, more: Record<string, string> = {}) => program.run(l
 const sentHeaders = (name: string) => [...new Set(server.seen.map(({ headers }) => headers[name]))];
 
 beforeAll(async () => {
-  const { cluster } = await prepareToolchain(() => {});
+  const { cluster } = await prepareKubernetes(() => {});
   program = await CliRunner.build();
   server = await program.cluster("kubeconfig", HEALTHY_CLUSTER, { tls });
   // Like many users' wrappers, this one leaves kubectl as its child. The cache directory marks our processes.
