@@ -7,12 +7,14 @@
  */
 export type Depth = "part" | "main" | "full";
 
-/** Each spends many seconds on one limit or one table of cases. */
+/** Each spends many seconds on one limit, one rare fault or many inputs. */
 const FULL_ONLY = [
   "test/cli/usage-errors.test.ts",
   "test/controller/scenarios/sharing/sharing-limit.test.ts",
   "test/lib/kube/short-outage.test.ts",
   "test/sim/mutation/**",
+  "test/sim/paths/one-way.test.ts",
+  "test/speaker/{bgp/protocol/fuzz,sockets/netlink-fuzz}.test.ts",
 ];
 
 /** The simulations among these try faults exhaustively, and rarely find anything that the hand-written scenarios miss. */

@@ -31,7 +31,7 @@ export interface Stage {
 export function checkStages(depth: Depth, excludedFolders: readonly string[] = []): readonly Stage[] {
   // The test files are combined into groups that Jest runs as one file each. Use enough groups for two workers to
   // finish at about the same time, but not more, because each group takes seconds to load Berth's modules.
-  const groups = depth === "full" ? 8 : 4;
+  const groups = { part: 4, main: 6, full: 8 }[depth];
   const exclude = [...OMITTED_UNIT_TESTS[depth], ...folderGlobs(excludedFolders)];
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude }).sort();
   const unit = jestStage("unit", files, ["--maxWorkers=2"], 30);

@@ -3,7 +3,7 @@ import { expect, test } from "@jest/globals";
 import { initialLeaderState, isFollowing, stepLeader } from "../../../controller/leader/leader.ts";
 import { leaderTiming } from "../../../controller/leader/timing.ts";
 import { fields } from "../../../lib/model/decode.ts";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest } from "../../long-test.ts";
 import { LEADER_LEASE_PATH, LeaderSimulation, PARTITIONED_NETWORK } from "./simulation.ts";
 
 function settled(leaderSeconds: number, standbySeconds: number) {
@@ -82,7 +82,7 @@ test("a release replaces a read in flight, whose response may be older", () => {
   expect(effects).toMatchObject([{ type: "request", request: reading.request + 1, call: { type: "read" } }]);
 });
 
-longTest("replicas with different settings never lead together under random faults", () => {
+exhaustiveTest("replicas with different settings never lead together under random faults", () => {
   for (let seed = 0; seed < 100; seed++) {
     const world = new LeaderSimulation(seed);
     for (const leaseSeconds of [10, 11, 40, 60]) world.boot(`pod${leaseSeconds}/1`, { leaseSeconds });

@@ -1,6 +1,6 @@
 /** The failure sequences that the failure detector exists for. */
 import { describe, expect, test } from "@jest/globals";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest, longTest } from "../../long-test.ts";
 import { injectFault } from "../faults.ts";
 import {
   ADDRESS,
@@ -32,7 +32,7 @@ describe("a node that dies", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  longTest(
+  exhaustiveTest(
     "is replaced within two seconds in a cluster with 500 addresses, despite the limit on concurrent writes",
     () => {
       const { cluster, holder } = settledCluster({ addresses: 500 });
@@ -271,7 +271,7 @@ longTest("20 % frame loss moves nothing in five minutes", () => {
   expect(allViolations(cluster)).toEqual([]);
 });
 
-longTest("with nine nodes, each sends and receives about thirty probes a second", () => {
+exhaustiveTest("with nine nodes, each sends and receives about thirty probes a second", () => {
   const { cluster } = settledCluster({ nodes: 9, addresses: 60, drift: 0 });
   const rate = measureProbeRate(cluster, 60_000);
   expect(rate).toBeGreaterThan(25);

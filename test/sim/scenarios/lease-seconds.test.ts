@@ -1,7 +1,7 @@
 /** With a long `leaseSeconds`, only what waits for a Lease becomes slower. */
 import { expect, test } from "@jest/globals";
 import { isDead } from "../../../speaker/avoided-nodes.ts";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest, longTest } from "../../long-test.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, allViolations, FOR_LONG_MS, firstSeeds, runUntil, settledCluster } from "../fixtures.ts";
 import { randomRun } from "../random/random-run.ts";
@@ -49,7 +49,7 @@ test("two nodes without a gateway fail over once the holder has missed a renewal
   expect(allViolations(cluster)).toEqual([]);
 });
 
-longTest("random faults violate no invariant", () => {
+exhaustiveTest("random faults violate no invariant", () => {
   for (const seed of firstSeeds(20))
     expect(randomRun({ seed, nodes: 3, addresses: 2, faults: 8, leaseSeconds }).violations).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Foreign hosts that use an address which no node can hold, because its Service has no endpoints. */
 import { beforeEach, describe, expect, test } from "@jest/globals";
 import { findCondition } from "../../../lib/model/conditions.ts";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest } from "../../long-test.ts";
 import { ADDRESS, allViolations, setTrafficPolicy, settledCluster } from "../fixtures.ts";
 import { Cluster } from "../world/cluster.ts";
 import { endpointsOn, SERVICE, virtualIP } from "../world/objects.ts";
@@ -123,7 +123,7 @@ describe("after a period without endpoints", () => {
     expect(allViolations(cluster)).toEqual([]);
   });
 
-  longTest("a holder that probes hundreds of addresses in turn is not declared failed", () => {
+  exhaustiveTest("a holder that probes hundreds of addresses in turn is not declared failed", () => {
     const cluster = new Cluster({ nodes: 3, addresses: 400, hosts: false });
     cluster.run(15_000);
     cluster.moves.length = 0;

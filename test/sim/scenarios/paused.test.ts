@@ -1,7 +1,7 @@
 /** A paused machine resumes without the API server. Its clocks show no gap, and all its state is stale. */
 import { describe, expect, test } from "@jest/globals";
 import { rendezvousOrder } from "../../../speaker/layer2/candidates/rendezvous.ts";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import { ADDRESS, allViolations, cachedNodes, FOR_LONG_MS, firstSeeds, runUntil, settledCluster } from "../fixtures.ts";
@@ -146,7 +146,7 @@ test.each(SEEDS)(
   },
 );
 
-longTest("among 30 nodes, a paused holder that resumes without the API server withdraws within the bound", () => {
+exhaustiveTest("among 30 nodes, a paused holder that resumes without the API server withdraws within the bound", () => {
   for (const pauseMs of [5_000, 6_500]) {
     const { cluster, holder } = settledCluster({ nodes: 30, hosts: false });
     injectFault(cluster, "pause", holder, pauseMs);

@@ -3,7 +3,7 @@
  * records.
  */
 import { describe, expect, test } from "@jest/globals";
-import { longTest } from "../../long-test.ts";
+import { exhaustiveTest } from "../../long-test.ts";
 import { IS_FULL } from "../../scale.ts";
 import { injectFault } from "../faults.ts";
 import {
@@ -34,7 +34,7 @@ function shutDownWithManyAddresses({ addresses, slowMs }: { addresses: number; s
 }
 
 describe("a node shuts down", () => {
-  longTest(
+  exhaustiveTest(
     "hundreds of addresses move without a gap and the process exits in time, although API calls take two seconds",
     () => {
       const cluster = shutDownWithManyAddresses({ addresses: SLOW_RECORDS, slowMs: 2_000 });

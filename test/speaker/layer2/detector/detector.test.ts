@@ -1,5 +1,5 @@
 import { describe, expect, test } from "@jest/globals";
-import { longTest } from "../../../long-test.ts";
+import { exhaustiveTest } from "../../../long-test.ts";
 import { createSegment, GATEWAY, macOf, planOf, TARGETS, targetPlan } from "./simulated-segment.ts";
 
 /** Makes node A completely unresponsive and returns the milliseconds until the first verdict. */
@@ -303,7 +303,7 @@ describe("stalls, delays and loss", () => {
     expect(segment.reports).toEqual([]);
   });
 
-  longTest("gives no verdict in an hour at 20 % loss each way, but some at 45 %", () => {
+  exhaustiveTest("gives no verdict in an hour at 20 % loss each way, but some at 45 %", () => {
     const bad = createSegment({ loss: 0.2 });
     bad.segment.run(3_600_000);
     expect(bad.segment.verdicts).toEqual([]);
