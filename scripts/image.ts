@@ -5,6 +5,7 @@
  * The image runs on every node with NET_RAW, so it contains only what it needs: no shell, npm or compiler.
  */
 import { relative } from "node:path";
+import { runMain } from "../test/lab/host/main.ts";
 import { writeArchive } from "./image/archive.ts";
 import { archivePath, imageName, packageVersion, root } from "./image/names.ts";
 import { buildRootFs } from "./image/root-fs.ts";
@@ -34,4 +35,4 @@ async function main(platformList: string): Promise<void> {
   console.log(`${relative(root, archivePath)}: ${megabytes(archive.sizePacked)}`);
 }
 
-await main(process.argv.slice(2).join(","));
+await runMain(() => main(process.argv.slice(2).join(",")));

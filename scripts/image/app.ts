@@ -2,6 +2,7 @@
 import { chmodSync, existsSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Metafile } from "esbuild";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { bundleOptions } from "./bundle.ts";
 import { installFile, installText } from "./files.ts";
 import { appDirectory, root } from "./names.ts";
@@ -121,7 +122,7 @@ function nativeFiles(platform: Platform): { readonly source: string; readonly pa
         const remedy = pattern.startsWith("build/")
           ? "Install python3, make and g++, then run: npm run build"
           : "Run: npm ci";
-        throw new Error(`node_modules/${name}/${pattern} not found. ${remedy}`);
+        throw new BerthError("os", `node_modules/${name}/${pattern} not found. ${remedy}`);
       }
       return found.map((path) => ({ source: join(modulesDirectory, path), path }));
     });

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { globSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { root } from "./names.ts";
 import { aptErrors, findOnPath, run, updatePackageLists } from "./tools.ts";
 
@@ -17,7 +18,7 @@ export function hashLockFile(): string {
  * version. apt-get uses a private state directory, so this needs no root and adds no architecture to this machine.
  */
 export function unpackPackages(architecture: string, packages: readonly string[], sysroot: string): string {
-  if (findOnPath("apt-get") === undefined) throw new Error("this machine has no apt-get");
+  if (findOnPath("apt-get") === undefined) throw new BerthError("os", "this machine has no apt-get");
   const apt = join(dirname(sysroot), "apt");
   for (const part of ["state/lists/partial", "cache/archives/partial"]) mkdirSync(join(apt, part), { recursive: true });
   writeFileSync(join(apt, "status"), "");
@@ -37,7 +38,7 @@ export function unpackPackages(architecture: string, packages: readonly string[]
   } catch (cause) {
     const problem = `apt-get cannot download ${packages.join(" ")} for ${architecture} (${aptErrors(cause)})`;
     const remedy = "Check the sources in /etc/apt. Ubuntu has a separate one for arm64";
-    throw new Error(`${problem}. ${remedy}`, { cause });
+    throw new BerthError("os", `${problem}. ${remedy}`, { cause });
   }
   createMergedUsr(sysroot);
   const archives = globSync(join(apt, "cache/archives/*.deb")).sort();

@@ -1,7 +1,8 @@
 /** Finds, installs and runs the host tools needed to build an image for another architecture. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { BerthError } from "../../lib/runtime/errors.ts";
 import { imageName } from "./names.ts";
 import { type Platform, parsePlatforms, platformNames } from "./platform.ts";
 
@@ -14,7 +15,11 @@ export function run(command: readonly string[], options: { cwd?: string; env?: N
   // Pass the environment explicitly. Jest gives tests a copy of process.env, so variables that a test sets would
   // otherwise not reach the child process.
   const { env } = process;
-  return execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
+  try {
+    return execFileSync(program, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: 64 * 1024 ** 2, ...options });
+  } catch (thrown) {
+    throw BerthError.from(thrown, "os");
+  }
 }
 
 /** Returns the absolute path of the first of these programs that is on the PATH. */
@@ -79,6 +84,8 @@ export function preparePlatforms(list: string): readonly Platform[] | string {
   if (platforms === undefined) {
     return `Unsupported platform "${list || process.arch}". Supported: ${platformNames.join(", ")}`;
   }
+  if (!spawnSync("tar", ["--version"]).stdout?.includes("GNU tar"))
+    return "Building the image requires GNU tar. Install the package tar.";
   return ensureTools(platforms) ?? platforms;
 }
 

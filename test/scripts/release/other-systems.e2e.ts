@@ -9,7 +9,16 @@ import { packageVersion, root } from "../../../scripts/image/names.ts";
 const clone = mkdtempSync(join(tmpdir(), "berth-other-system-"));
 
 beforeAll(() => {
-  for (const path of ["cli", "controller", "lib", "scripts", "speaker", "package.json", "tsconfig.json"]) {
+  for (const path of [
+    "cli",
+    "controller",
+    "lib",
+    "scripts",
+    "speaker",
+    "test/lab/host",
+    "package.json",
+    "tsconfig.json",
+  ]) {
     cpSync(join(root, path), join(clone, path), { recursive: true });
   }
   symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
