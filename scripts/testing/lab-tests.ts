@@ -129,7 +129,9 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */
-  "tests/scripts/release": 160,
+  "tests/scripts/release": 240,
+  /** The image of `make install`, built by Buildah and Podman. */
+  "tests/scripts/container": 500,
   monitoring: 90,
   "iptables/smoke": 90,
   "matrix/api-down-twice": 120,

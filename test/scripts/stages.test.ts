@@ -22,7 +22,7 @@ describe("CI", () => {
     "test/controller/{crash,mutation,random}/**",
     "test/deploy/chart/**",
     "test/docs/frr/**",
-    "test/scripts/release/**",
+    "test/scripts/{container,release}/**",
     "test/sim/{exhaustive,long-runs}/**",
   ];
 
