@@ -35,7 +35,7 @@ install: deps ## Install or upgrade Berth in the current kubectl context; POOL=1
 check: deps ## Run type checks, lint, project rules, unit and simulation tests (no root, under a minute)
 	@$(NODE) scripts/test.ts check
 
-test: deps ## Run check, all simulations, network interface tests and the main end-to-end tests; SLICE=n adds a slice of the rest (needs root)
+test: deps ## Run check, the long tests and the main end-to-end tests, skipping what this machine cannot run; SLICE=n runs what CI runs
 	@$(NODE) scripts/test.ts test $(SLICE)
 
 test-all: deps ## Run all tests, including every end-to-end test, before a release; resumes on the same commit; MINUTES=n runs a part (needs root)
