@@ -10,7 +10,7 @@ import {
 } from "../../test/lab/prerequisites.ts";
 import { findBrowser } from "../../test/lab/toolchain/browser.ts";
 import { debianMirror } from "../../test/lab/toolchain/debian-release.ts";
-import { ensurePackages, missingPackages } from "../../test/lab/toolchain/packages.ts";
+import { cniPlugins, ensurePackages, missingPackages } from "../../test/lab/toolchain/packages.ts";
 import { prepareKubernetes } from "../../test/lab/toolchain/toolchain.ts";
 import { root } from "./stages.ts";
 
@@ -47,7 +47,7 @@ const labPrograms: Probe = () => {
 };
 const mirror: Probe = () => (debianMirror() === undefined ? "a Debian mirror in the apt sources" : undefined);
 const network = [missingForNetworkNamespaces, labPrograms, addon];
-const lab = [missingForLab, labPrograms, addon];
+const lab = [missingForLab, labPrograms, tries("the CNI plugins", () => cniPlugins(console.log)), addon];
 
 /** The first matching pattern applies. A file that matches none runs everywhere. */
 export const REQUIREMENTS: Readonly<Record<string, readonly Probe[]>> = {

@@ -7,7 +7,7 @@ import { BerthError } from "../../lib/runtime/errors.ts";
 import { root } from "../../scripts/image/names.ts";
 import { killedWithParent } from "../bench/processes.ts";
 import { buildImage, runMain } from "../lab/host/main.ts";
-import { run, searchPath } from "../lab/host/run.ts";
+import { findProgram, run, searchPath } from "../lab/host/run.ts";
 import {
   IN_NEW_NAMESPACES,
   IN_USER_NAMESPACE,
@@ -34,6 +34,10 @@ const DEMOS = new Map<string, typeof demoLayer2>([
 function missingAddon(): string | undefined {
   const isBuilt = existsSync(join(root, "node_modules/raw-socket/build/Release/raw.node"));
   return isBuilt ? undefined : "the speaker's addon (install python3, make and g++, then run npm run build)";
+}
+
+function missingApt(): string | undefined {
+  return findProgram("apt-get") === undefined ? "Debian or Ubuntu, whose nft goes into the image" : undefined;
 }
 
 /** Downloads the nodes' programs, tries them under `unshare`, and returns what is still missing. */
@@ -76,7 +80,8 @@ await runMain(async () => {
   refuseIfMissing("make demo", missingPlatform());
   const isPrivileged = missingForNetworkNamespaces() === undefined;
   const isNewLab = !(isPrivileged && isLabRunning());
-  const labNeeds = (isNewLab ? missingForLab() : undefined) ?? missingAddon();
+  const labNeeds =
+    (isNewLab ? missingForLab() : undefined) ?? missingAddon() ?? (mode === "l2" ? missingApt() : undefined);
   if (labNeeds === undefined) {
     buildImage();
     return demo(await installBerth(), isNewLab);
