@@ -56,8 +56,11 @@ async function plan(tools: Tools) {
   const isTrial = chooseTrial(variable("TRIAL"), release?.isTrial);
   const target = isTrial ? TRIAL_POOL : DEFAULT_POOL;
   const planned = planPools(release, cluster.pools, pool, target);
-  const { isChanged, deleted } = planned;
-  for (const name of deleted) warn(`IPPool ${name} was deleted, so it is removed from the Helm values too`);
+  const isChanged = planned.isChanged || release === undefined;
+  for (const name of planned.deleted) warn(`IPPool ${name} was deleted, so it is removed from the Helm values too`);
+  for (const { name } of release?.isDeployed === false ? (planned.pools ?? []) : [])
+    if (!cluster.pools.some(({ meta }) => meta.name === name))
+      warn(`IPPool ${name} is missing after a failed run, so it will be created`);
   const subnets = listNodesWithSpeakers(cluster)
     .flatMap(({ speaker }) => speaker?.interfaces ?? [])
     .flatMap((one) => one.subnets);
