@@ -126,6 +126,8 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   "tests/demo": 150,
   /** The manual's FRR example with three versions of FRR, including their download. */
   "tests/docs/frr": 90,
+  /** Three versions of nft, including their download. */
+  "tests/speaker/nftables/versions": 60,
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */

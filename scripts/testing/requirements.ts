@@ -72,7 +72,7 @@ export const REQUIREMENTS: Readonly<Record<string, readonly Probe[]>> = {
   "test/scripts/release/platforms.e2e.ts": [...network, apt],
   "test/scripts/release/workflows.e2e.ts": [runs("micromamba", "micromamba", "--version")],
   "test/speaker/network/{bgp,dhcp}*.e2e.ts": [...network, apt],
-  "test/speaker/nftables/versions.e2e.ts": [...network, mirror],
+  "test/speaker/nftables/versions/*.e2e.ts": [...network, mirror],
   "test/**/*.e2e.ts": network,
 };
 

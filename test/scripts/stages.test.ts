@@ -24,6 +24,7 @@ describe("CI", () => {
     "test/docs/frr/**",
     "test/scripts/{container,release}/**",
     "test/sim/{exhaustive,long-runs}/**",
+    "test/speaker/nftables/versions/**",
   ];
 
   longTest("runs all other files, all seeds and the main lab scenarios with every slice", () => {

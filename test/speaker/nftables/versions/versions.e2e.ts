@@ -3,9 +3,9 @@
  * (trixie) and the newest (sid). No release has 1.0.2 or 1.0.9.
  */
 import { expect, test } from "@jest/globals";
-import { root } from "../../../scripts/image/names.ts";
-import { runOrThrow } from "../../lab/host/run.ts";
-import { releasePrograms } from "../../lab/toolchain/debian-release.ts";
+import { root } from "../../../../scripts/image/names.ts";
+import { runOrThrow } from "../../../lab/host/run.ts";
+import { releasePrograms } from "../../../lab/toolchain/debian-release.ts";
 
 const RELEASES = ["bookworm", "trixie", "sid"] as const;
 const PAIRS = RELEASES.flatMap((image) => RELEASES.map((node) => ({ image, node })));
