@@ -3,7 +3,7 @@ import type { Family } from "../../../lib/address/ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
-import { matchDeletions, rememberDeletions } from "../steering/plan.ts";
+import { matchDeletions, rememberDeletions } from "../steering/deletions.ts";
 import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
 import type { deleteTable, RunNft } from "./kernel.ts";
 

@@ -1,11 +1,7 @@
 import { describe, expect, test } from "@jest/globals";
 import { parseSliceBackends } from "../../../lib/model/endpoint-slice.ts";
-import {
-  findAffectedPorts,
-  matchDeletions,
-  planDeletions,
-  planRuleLifetimes,
-} from "../../../speaker/nftables/steering/plan.ts";
+import { matchDeletions, planDeletions } from "../../../speaker/nftables/steering/deletions.ts";
+import { findAffectedPorts, planRuleLifetimes } from "../../../speaker/nftables/steering/plan.ts";
 import { summariseService } from "../../../speaker/nftables/steering/services.ts";
 import { service, slice, VIP, VIP6 } from "./steering-fixtures.ts";
 
