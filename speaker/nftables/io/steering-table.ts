@@ -4,7 +4,7 @@ import { BerthError } from "../../../lib/runtime/errors.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
 import { matchDeletions, rememberDeletions } from "../steering/deletions.ts";
-import { type PortRule, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
+import { type PortRule, renderRenewal, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
 import type { deleteTable, RunNft } from "./kernel.ts";
 
 export interface SteeringKernel {
@@ -47,7 +47,7 @@ export class SteeringTable {
   ): Promise<string | undefined> {
     const script = ports.length === 0 ? "" : renderSteering(this.#family, ports);
     if (script === "" && this.#script !== "") await this.remove();
-    const isDue = script !== "" && (renews || script !== this.#script);
+    const isDue = script !== "" && (script !== this.#script || (renews && !(await this.#renew(ports))));
     const fresh = deletions.difference(this.#deleted);
     const problem =
       (isDue ? await this.#write(script) : undefined) ??
@@ -60,6 +60,10 @@ export class SteeringTable {
   async remove(): Promise<void> {
     const result = await this.#kernel.deleteTable(this.#family, STEERING_TABLE);
     if (result.ok || result.reason.kind === "rejected") this.#script = "";
+  }
+
+  async #renew(ports: readonly PortRule[]): Promise<boolean> {
+    return (await this.#kernel.runNft(renderRenewal(this.#family, ports))).ok;
   }
 
   async #write(script: string): Promise<string | undefined> {

@@ -10,7 +10,7 @@ import type { Informer, KubeApi } from "../../../lib/kube/api.ts";
 import { createInformer, type InformerDeps } from "../../../lib/kube/informer.ts";
 import { apiPath } from "../../../lib/kube/path.ts";
 import { checkPermissions } from "../../../lib/preflight/permissions.ts";
-import type { AvoidedNodes } from "../../avoided-nodes.ts";
+import { type AvoidedNodes, isDead } from "../../avoided-nodes.ts";
 import type { HeartbeatEvent } from "../../lease/heartbeat-types.ts";
 import type { Protocol } from "../../protocol.ts";
 import { recoverInformers, type WatchEvent, type Watches } from "../../watches.ts";
@@ -23,7 +23,7 @@ import { SteeringReporter, type SteeringReporterOptions } from "./steering-repor
 import { type SteeringKernel, SteeringTable } from "./steering-table.ts";
 import { UpdateLoop } from "./update-loop.ts";
 
-/** How often a missing requirement is checked again, and how often the caches are relisted while there are rules. */
+/** How often a missing requirement is checked again, and the permission while there are rules. */
 const RECHECK_MS = 15_000;
 const MISSING_PERMISSION =
   "the speaker cannot list and watch Services. Apply deploy/optional/avoid-dead-nodes.yaml, or turn the setting off";
@@ -63,6 +63,8 @@ export class Steering implements Protocol {
   #kernel: { readonly problem: string | undefined } | undefined;
   #recheckAtMs = 0;
   #isWorking = false;
+  /** The dead nodes for which the caches have been relisted. */
+  #relistedFor: ReadonlySet<string> = new Set();
 
   constructor(options: SteeringOptions) {
     this.#options = options;
@@ -145,6 +147,7 @@ export class Steering implements Protocol {
     const failure = await this.#apply(ports, steered, deadNodes);
     this.#reporter.publish({ isWorking: isWorking && !failure, problem: problem ?? failure, deadNodes, steered });
     this.#recheckIfDue(steered.length > 0);
+    this.#relistAfterDeath(steered.length > 0 ? deadNodes : new Map());
   }
 
   /**
@@ -188,16 +191,23 @@ export class Steering implements Protocol {
 
   /**
    * A watch through the dead node's API server stays open and delivers nothing, while kube-proxy may use another server.
-   * The rules would then keep pods that have gone, or source ranges that were narrowed. So the caches are relisted.
+   * The rules would then keep pods that have gone, or source ranges that were narrowed. So the caches are relisted
+   * once for each death. The informers retry until that succeeds.
    */
+  #relistAfterDeath(avoided: AvoidedNodes): void {
+    const dead = new Set(avoided.keys().filter((node) => isDead(avoided.get(node))));
+    if (!dead.isSubsetOf(this.#relistedFor)) {
+      this.#services.relistIfStale();
+      this.#options.watches.relistSlices();
+    }
+    this.#relistedFor = dead;
+  }
+
   #recheckIfDue(hasRules: boolean): void {
     const now = this.#options.clock.monotonicMs();
     if (now < this.#recheckAtMs || (this.#isWorking && !hasRules)) return;
     this.#recheckAtMs = now + RECHECK_MS;
     if (this.#kernel?.problem !== undefined) this.#kernel = undefined;
     if (hasRules || this.#isPermitted !== true) void this.#checkPermission();
-    if (!hasRules) return;
-    this.#services.relistIfStale();
-    this.#options.watches.relistSlices();
   }
 }

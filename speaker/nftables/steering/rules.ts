@@ -23,7 +23,7 @@ export type PortRule = Pick<AffectedPort, "address" | "protocol" | "port" | "sou
 export function renderSteering(family: Family, ports: readonly PortRule[], isInert = false): string {
   const { ip, setType } = SYNTAX[family];
   const table = `table ${ip} ${STEERING_TABLE}`;
-  const elements = isInert ? "" : ` elements = ${setOf([...new Set(ports.map(({ address }) => address))])};`;
+  const elements = isInert ? "" : ` elements = ${addressSet(ports)};`;
   const targets = ports.map(
     (one, index) => `${literal(one.address)} . ${one.protocol} . ${one.port} : goto port_${index}`,
   );
@@ -48,6 +48,16 @@ export function renderSteering(family: Family, ports: readonly PortRule[], isIne
     "}",
     renderCheck(family, STEERING_TABLE),
   ].join("\n");
+}
+
+/** Restarts the expiry, which is much cheaper than replacing the table. Fails if the table is missing. */
+export function renderRenewal(family: Family, ports: readonly PortRule[]): string {
+  const live = `${SYNTAX[family].ip} ${STEERING_TABLE} live`;
+  return `flush set ${live}\nadd element ${live} ${addressSet(ports)}\n${renderCheck(family, STEERING_TABLE)}`;
+}
+
+function addressSet(ports: readonly PortRule[]): string {
+  return setOf([...new Set(ports.map(({ address }) => address))]);
 }
 
 /** Each pod is equally likely: the first of n is chosen with 1/n, the next with 1/(n - 1), and so on. */

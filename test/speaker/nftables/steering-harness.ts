@@ -39,7 +39,9 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
     ...{ node: "n1", instance: "pod/1", podName: "pod", api, clock: time, scheduler: time, log: silentLogger },
     ...{ random: () => 0.5, hasNetAdmin: true },
     runNft: async (script) => {
-      kernel.calls.push("write");
+      const isRenewal = script.startsWith("flush set");
+      kernel.calls.push(isRenewal ? "renew" : "write");
+      if (isRenewal && kernel.table === "") return fail({ kind: "rejected", message: "No such file or directory" });
       if (kernel.nftError !== "") return fail({ kind: "rejected", message: kernel.nftError });
       if (script.includes("table ip ")) kernel.table = script;
       return ok("");

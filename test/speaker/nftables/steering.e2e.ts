@@ -12,7 +12,7 @@ import { MISSING_NET_ADMIN } from "../../../speaker/nftables/problems.ts";
 import { renderTable } from "../../../speaker/nftables/rules.ts";
 import { planDeletions } from "../../../speaker/nftables/steering/deletions.ts";
 import type { AffectedPort } from "../../../speaker/nftables/steering/plan.ts";
-import { renderSteering, STEERING_SECONDS } from "../../../speaker/nftables/steering/rules.ts";
+import { STEERING_SECONDS } from "../../../speaker/nftables/steering/rules.ts";
 import { searchPath } from "../../lab/host/run.ts";
 import { ensurePackages } from "../../lab/toolchain/packages.ts";
 import {
@@ -155,7 +155,7 @@ describe.each(FAMILIES)("IPv$family", ({ family, ip, vip, prefix, bits }) => {
     await apply(ONE_POD);
     const set = () => nft(`list set ${ip} berth_steering live`);
     expect(set()).toMatch(new RegExp(`timeout ${STEERING_SECONDS}s.*${vip} expires`, "s"));
-    nft(renderSteering(family, ONE_POD).replace(`timeout ${STEERING_SECONDS}s`, "timeout 100ms"));
+    nft(`flush set ${ip} berth_steering live; add element ${ip} berth_steering live { ${vip} timeout 100ms }`);
     await sleep(200);
     expect(await distinctReplies(tcpAndUdp())).toEqual([NOT_STEERED]);
     await apply(ONE_POD);

@@ -109,7 +109,11 @@ test("each poll renews the rules without reading conntrack, for days without an 
   await pollAfter(1_000, GONE);
   kernel.calls.length = 0;
   for (const ms of [5_000, 3 * 86_400_000]) await pollAfter(ms);
-  expect([kernel.calls, kernel.table]).toEqual([["write", "write"], expect.stringContaining(RULE)]);
+  expect([kernel.calls, kernel.table]).toEqual([["renew", "renew"], expect.stringContaining(RULE)]);
+  // A firewall reload.
+  kernel.table = "";
+  await pollAfter(5_000);
+  expect(kernel.table).toContain(RULE);
 });
 
 test("open connections are reset even if the pod has been marked", async () => {
@@ -131,16 +135,12 @@ test.each([
   expect([kernel.table, kernel.entries]).toEqual(["", [OPEN, TO_LIVE_POD]]);
 });
 
-test("while there are rules, both caches are relisted every 15 s, and the rules follow", async () => {
+test("both caches are relisted once after a death, and the rules follow", async () => {
   const { kernel, cluster, seen, pollAfter } = await started();
-  await pollAfter(1_000, GONE);
-  await pollAfter(14_000);
-  expect(seen.lists).toEqual(["slices", "services"]);
   cluster.services = [service({ loadBalancerSourceRanges: ["10.0.0.0/24"] }, { resourceVersion: "2" })];
   cluster.slices = [slice(["10.2.0.1 n2", "10.3.0.1 n3"])];
-  await pollAfter(1_000);
-  await pollAfter(0);
-  expect(seen.lists).toEqual(["slices", "services", "slices", "services"]);
+  for (let poll = 0; poll < 10; poll++) await pollAfter(5_000, GONE);
+  expect(seen.lists).toEqual(["slices", "services"]);
   expect(kernel.table).toMatch(/saddr != { 10.0.0.0-10.0.0.255 } return.*dnat to 10.2.0.1/s);
   expect(kernel.table).not.toContain(RULE);
 });
@@ -152,7 +152,7 @@ test("a confirmation that lapses and returns does not read conntrack again", asy
   kernel.calls.length = 0;
   await pollAfter(3_000, HEALTHY);
   await pollAfter(1_000, withVerdict(HEALTHY, "n3", { reportedMs: 10_000 }));
-  expect(kernel.calls).toEqual(["write", "write"]);
+  expect(kernel.calls).toEqual(["renew", "renew"]);
 });
 
 test.each([
@@ -310,10 +310,9 @@ test("if nft fails, rules that are still right stay, and outdated ones are remov
   const { kernel, cluster, pollAfter } = await started();
   await pollAfter(1_000, GONE);
   kernel.nftError = "out of memory";
-  cluster.services = [service({ loadBalancerSourceRanges: ["10.0.0.0/24"] }, { resourceVersion: "2" })];
   await pollAfter(5_000);
   expect(kernel.table).toContain(RULE);
-  await pollAfter(10_000);
+  cluster.slices = [slice(["10.2.0.1 n2", "10.3.0.1 n3"])];
   await pollAfter(0);
   expect(kernel.table).toBe("");
 });

@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { deleteTable, runNft } from "../../../speaker/nftables/io/kernel.ts";
 import { renderCheck, renderTable, TABLE_NAME } from "../../../speaker/nftables/rules.ts";
-import { renderSteering, STEERING_TABLE } from "../../../speaker/nftables/steering/rules.ts";
+import { renderRenewal, renderSteering, STEERING_TABLE } from "../../../speaker/nftables/steering/rules.ts";
 
 const failures: string[] = [];
 /** The kinds of set that kube-proxy has in nftables mode. */
@@ -47,6 +47,7 @@ for (const family of [4, 6] as const) {
   ] as const) {
     await check(`create ${name}`, runNft(script));
     await check(`replace ${name}`, runNft(script));
+    if (name === STEERING_TABLE) await check("renew", runNft(renderRenewal(family, ports)));
     await check(`check ${name}`, runNft(renderCheck(family, name)));
     await check(`delete ${name}`, deleteTable(family, name));
     const again = await deleteTable(family, name);
