@@ -1,5 +1,5 @@
 /** The speaker's command-line flags. Each can also be set through an environment variable. */
-import { Command, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import {
   addCommonFlags,
   type CommonFlags,
@@ -24,7 +24,7 @@ export interface SpeakerFlags extends CommonFlags {
   readonly keepConnections: boolean;
   readonly connectionDrainSeconds: number;
   readonly answerPing: boolean;
-  readonly avoidDeadNodes: boolean;
+  readonly avoidDeadNodes: boolean | "all";
 }
 
 /** Defines the command line. Commander reads `process.env` itself. */
@@ -78,16 +78,21 @@ export function speakerCommand(): Command {
   return addCommonFlags(command, { podUidHelp: podUid, healthPort: 7473 });
 }
 
+function parseAvoidDeadNodes(text: string): boolean | "all" {
+  if (!["true", "false", "all"].includes(text)) throw new InvalidArgumentError("It must be true, false or all.");
+  return text === "all" ? text : text === "true";
+}
+
 function addNftablesFlags(command: Command): void {
   command
     .addOption(
       new Option(
-        "--avoid-dead-nodes <true|false>",
-        "If true, the holder of a layer 2 address sends no new connections to the pods of a dead node. Needs the NET_ADMIN capability, and permission to list and watch Services",
+        "--avoid-dead-nodes <true|false|all>",
+        "If true, the holder of a layer 2 address sends no new connections to the pods of a dead node. With all, every node also does that for ClusterIPs and for annotated ingress controllers. Needs the NET_ADMIN capability, and permission to list and watch Services",
       )
         .env("BERTH_AVOID_DEAD_NODES")
         .default(false)
-        .argParser(parseBoolean),
+        .argParser(parseAvoidDeadNodes),
     )
     .addOption(
       new Option(

@@ -12,7 +12,7 @@ import { DHCP_REQUESTS_ANNOTATION } from "../lib/model/dhcp.ts";
 import { REPORT_IPV6_PREFIXES_ANNOTATION } from "../lib/model/ipv6-prefixes.ts";
 import { LAYER2_GROUP_SELECTOR } from "../lib/model/layer2-group.ts";
 import { NEXT_ADDRESSES_ANNOTATION, type NextAddresses, parseNextAddresses } from "../lib/model/next-addresses.ts";
-import { LOG_LEVEL_ANNOTATION, parseNode } from "../lib/model/node.ts";
+import { LOG_LEVEL_ANNOTATION, type NodeNetwork, parseNode, parseNodeAddresses } from "../lib/model/node.ts";
 import {
   COMPONENT_LABEL,
   CONTROLLER_COMPONENT,
@@ -55,6 +55,7 @@ export interface NodeWatchOptions {
 
 interface CachedNode {
   readonly info: NodeObjectInfo;
+  readonly network: NodeNetwork;
   readonly logLevel: string | undefined;
 }
 
@@ -158,6 +159,10 @@ export class NodeWatches {
     return scoped;
   }
 
+  networkOf(node: string): NodeNetwork | undefined {
+    return this.#current.nodes.get(node)?.network;
+  }
+
   #switchTo(next: ScopedInformers): void {
     const { namespace, node, onScope } = this.#options;
     const previous = this.#current;
@@ -212,7 +217,12 @@ function parseControllerLease(raw: Json): ControllerLease | undefined {
 function parseCachedNode(raw: Json): CachedNode | undefined {
   const node = parseNode(raw);
   if (node === undefined) return undefined;
-  return { info: toNodeObjectInfo(node), logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION] };
+  const { addresses = [], podCIDRs = [] } = parseNodeAddresses(raw) ?? {};
+  return {
+    info: toNodeObjectInfo(node),
+    network: { addresses, podCIDRs },
+    logLevel: node.meta.annotations[LOG_LEVEL_ANNOTATION],
+  };
 }
 
 function stopInformers(scoped: ScopedInformers | undefined): void {

@@ -13,6 +13,7 @@ import {
   type SliceBackends,
 } from "../lib/model/endpoint-slice.ts";
 import { API_VERSION } from "../lib/model/meta.ts";
+import type { NodeNetwork } from "../lib/model/node.ts";
 import { parseVirtualIP, type VirtualIP } from "../lib/model/virtual-ip.ts";
 import type { ServiceEndpoints, SliceSummary } from "./eligibility/endpoints.ts";
 import { mergeServiceSlices, summariseSlice } from "./eligibility/endpoints.ts";
@@ -31,8 +32,8 @@ export type WatchEvent =
 
 interface WatchOptions extends NodeWatchOptions {
   readonly post: (event: WatchEvent) => void;
-  /** Whether to cache what `backendsOf` returns. */
-  readonly cachesBackends?: boolean;
+  /** Whether to cache what `backendsOf` returns. "all" includes headless Services. */
+  readonly cachesBackends?: boolean | "all";
 }
 
 export class Watches {
@@ -79,6 +80,15 @@ export class Watches {
       .flatMap((key) => this.#slices.get(key)?.backends ?? []);
   }
 
+  /** The Services that have slices, whether or not they exist. */
+  servicesWithSlices(): readonly string[] {
+    return [...this.#slicesByService.keys()];
+  }
+
+  networkOf(node: string): NodeNetwork | undefined {
+    return this.#nodes.networkOf(node);
+  }
+
   relistSlices(): void {
     this.#slices.relistIfStale();
   }
@@ -119,16 +129,17 @@ function createSliceInformer(
     const summaries = keys.map((key) => slices.get(key)).filter((summary) => summary !== undefined);
     post({ type: "endpoints", service, endpoints: summaries.length === 0 ? undefined : mergeServiceSlices(summaries) });
   };
+  // A headless Service cannot have the type LoadBalancer.
+  const withoutHeadless = options.cachesBackends === "all" ? "" : ",!service.kubernetes.io/headless";
   const slices: Informer<SliceSummary> = createInformer(
     options.api,
     {
       path: apiPath("discovery.k8s.io/v1", "endpointslices"),
-      // Skip slices that belong to no Service, or to a headless one, which cannot have the type LoadBalancer.
-      query: { labelSelector: `${SERVICE_NAME_LABEL},!service.kubernetes.io/headless` },
+      query: { labelSelector: SERVICE_NAME_LABEL + withoutHeadless },
       parse: (raw) => {
         const slice = parseEndpointSlice(raw);
         const summary = slice && summariseSlice(slice);
-        return summary && options.cachesBackends === true ? { ...summary, backends: parseSliceBackends(raw) } : summary;
+        return summary && options.cachesBackends ? { ...summary, backends: parseSliceBackends(raw) } : summary;
       },
       onChange: (key) => {
         const before = serviceBySlice.get(key);

@@ -10,6 +10,7 @@ import { findSteeredAddresses, withoutSteered } from "../../controller/view/stee
 import { findOutages } from "../../controller/view/unreachable-nodes.ts";
 import { parseMarkScope } from "../../lib/model/dead-nodes.ts";
 import { serviceKey } from "../../lib/model/service.ts";
+import { readSteeringReport, STEER_BACKENDS_ANNOTATION } from "../../lib/model/steering.ts";
 import { joinWithLimit } from "../../lib/model/text.ts";
 import type { VirtualIP } from "../../lib/model/virtual-ip.ts";
 import { formatSelector, type ServiceDetails } from "../cluster/service-details.ts";
@@ -84,8 +85,10 @@ export function otherServicesLinks(snapshot: Snapshot): readonly Link[] {
 
 function remedyForOtherServices(snapshot: Snapshot): string {
   const { controller, namespace } = snapshot;
+  if (snapshot.speakers.some((lease) => readSteeringReport(lease)?.isAll))
+    return `avoidDeadNodes=all avoids that for replicated Services, if the ingress controller's Service has the annotation ${STEER_BACKENDS_ANNOTATION}=true. See docs/announcing.md#avoiddeadnodesall`;
   if (controller?.markPods === "forbidden") return markPodsForbiddenMessage(snapshot);
   if (controller?.markPods === "true" && parseMarkScope(controller.markScopeText) === "all")
     return `markPodsNotReady covers all Services, but the controller has not marked these pods. Check: kubectl -n ${namespace} logs -l app.kubernetes.io/component=controller`;
-  return "avoidDeadNodes does not cover them. To shorten that time, set the Helm value controller.markPodsNotReady=all, or see docs/announcing.md#markpodsnotready";
+  return "avoidDeadNodes covers them only with the value all. To shorten that time, set the Helm value controller.markPodsNotReady=all, or see docs/announcing.md#markpodsnotready";
 }

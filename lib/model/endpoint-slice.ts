@@ -1,3 +1,4 @@
+import { formatIp, parseIp } from "../address/ip.ts";
 import { asBoolean, asText, fields, items, type Json, parseMeta, texts } from "./decode.ts";
 import type { ObjectMeta } from "./meta.ts";
 import { parsePort, type ServicePort } from "./service.ts";
@@ -57,17 +58,22 @@ export function parseEndpointSlice(raw: Json): EndpointSlice | undefined {
 export interface SliceBackends {
   /** Named like the Service's ports, with the numbers on which these endpoints listen. */
   readonly ports: readonly ServicePort[];
-  /** `node` is "" for an endpoint that is not on a cluster node. */
+  /** Kubernetes' own controller wrote the slice, so its endpoints are the Service's pods. */
+  readonly isManaged: boolean;
+  /** `ip` is canonical. `node` is "" for an endpoint that is not on a cluster node. */
   readonly endpoints: readonly { readonly ip: string; readonly node: string; readonly isReady: boolean }[];
 }
 
 export function parseSliceBackends(raw: Json): SliceBackends {
-  const endpoints = items(fields(raw)["endpoints"]).map((item) => {
+  const endpoints = items(fields(raw)["endpoints"]).flatMap((item) => {
     const { nodeName, ready } = parseEndpoint(item);
     // kube-proxy too uses only the first address.
-    return { ip: texts(fields(item)["addresses"])[0] ?? "", node: nodeName, isReady: ready };
+    const ip = parseIp(texts(fields(item)["addresses"])[0] ?? "");
+    return ip.ok ? { ip: formatIp(ip.value), node: nodeName, isReady: ready } : [];
   });
-  return { ports: items(fields(raw)["ports"]).flatMap(parsePort), endpoints };
+  const manager = fields(fields(fields(raw)["metadata"])["labels"])["endpointslice.kubernetes.io/managed-by"];
+  const isManaged = manager === "endpointslice-controller.k8s.io";
+  return { ports: items(fields(raw)["ports"]).flatMap(parsePort), isManaged, endpoints };
 }
 
 function parseEndpoint(raw: Json): Endpoint {

@@ -102,6 +102,8 @@ export interface NodeAddressList {
   readonly notReadySince: string | undefined;
 }
 
+export type NodeNetwork = Pick<NodeAddressList, "addresses" | "podCIDRs">;
+
 export function parseNodeAddresses(raw: Json): NodeAddressList | undefined {
   const meta = fields(fields(raw)["metadata"]);
   const name = asText(meta["name"]);

@@ -53,6 +53,8 @@ export interface Service {
   readonly sourceRanges?: readonly string[];
   /** `spec.sessionAffinity` is ClientIP. */
   readonly hasSessionAffinity?: true;
+  /** `spec.internalTrafficPolicy` is Local. */
+  readonly isInternallyLocal?: true;
   readonly ingress: readonly Ingress[];
   readonly conditions: readonly Condition[];
   /**
@@ -83,6 +85,7 @@ export function parseService(raw: Json): Service | undefined {
     selector: textMap(spec["selector"]),
     ...(sourceRanges.length === 0 ? {} : { sourceRanges }),
     ...(spec["sessionAffinity"] === "ClientIP" ? { hasSessionAffinity: true } : {}),
+    ...(spec["internalTrafficPolicy"] === "Local" ? { isInternallyLocal: true } : {}),
     ingress: items(fields(status["loadBalancer"])["ingress"]).map(parseIngress),
     conditions: parseConditions(status["conditions"]),
     ...(ingressWriter === undefined ? {} : { ingressWriter }),

@@ -34,6 +34,11 @@ const annotations: readonly (readonly [name: string, kind: string, value: string
     "Service",
     'Any value but `"true"` exempts it from `avoidDeadNodes`, and its pods from `markPodsNotReady`.',
   ],
+  [
+    "berth.dev/steer-backends",
+    "Service",
+    '`"true"` on an ingress controller lets [`avoidDeadNodes=all`](announcing.md#avoiddeadnodesall) steer its connections to pod IPs.',
+  ],
   ["berth.dev/drained", "Node", "The node announces only as a last resort. `kubectl berth drain` sets it."],
   ["berth.dev/log-level", "Node", "Overrides the speaker's log level."],
   ["berth.dev/move-to", "VirtualIP", "`kubectl berth move` sets it."],

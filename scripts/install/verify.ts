@@ -32,7 +32,9 @@ function hasReported(cluster: Snapshot, pod: Json): boolean {
     BERTH_ANSWER_PING: working.includes("answerPing") || problems.length > 0,
   };
   const variables = items(at(items(at(pod, "spec", "containers"))[0], "env"));
-  return !variables.some((one) => at(one, "value") === "true" && isReported[`${at(one, "name")}`] === false);
+  return !variables.some(
+    (one) => /^(true|all)$/.test(`${at(one, "value")}`) && isReported[`${at(one, "name")}`] === false,
+  );
 }
 
 /** doctor's findings about pools and DHCP leases. Other problems of a Service do not concern the installation. */

@@ -17,15 +17,15 @@ const CTA_PROTO = { NUM: 1, DST_PORT: 3 };
 const CTA_PROTOINFO_TCP = 1;
 const CTA_PROTOINFO_TCP_STATE = 1;
 const TCP_CONNTRACK_TIME_WAIT = 7;
-/** Bits of the last byte of CTA_STATUS. */
+/** A bit of the last byte of CTA_STATUS. */
 const IPS_SEEN_REPLY = 0x02;
-const IPS_DST_NAT = 0x20;
 const PROTOCOLS: Readonly<Record<number, "tcp" | "udp">> = { 6: "tcp", 17: "udp" };
 const ADDRESS_FAMILY = { 4: 2, 6: 10 };
 
-/** A TCP or UDP connection whose destination was translated, or that has had no reply. */
+/** A TCP or UDP connection. */
 export interface ConntrackEntry {
   readonly protocol: "tcp" | "udp";
+  readonly source: string;
   /** The destination that the client used. */
   readonly address: string;
   readonly port: number;
@@ -47,7 +47,7 @@ export function parseConntrackEntry(message: Uint8Array, family: Family): Conntr
   const status = attributes.get(CTA.STATUS)?.[3];
   if (status === undefined) return undefined;
   const hasSeenReply = (status & IPS_SEEN_REPLY) !== 0;
-  if ((hasSeenReply && (status & IPS_DST_NAT) === 0) || isTimeWait(attributes)) return undefined;
+  if (isTimeWait(attributes)) return undefined;
   const original = attributesOf(attributes.get(CTA.TUPLE_ORIG));
   const transport = attributesOf(original.get(CTA_TUPLE.PROTO));
   const protocol = PROTOCOLS[transport.get(CTA_PROTO.NUM)?.[0] ?? 0];
@@ -55,7 +55,8 @@ export function parseConntrackEntry(message: Uint8Array, family: Family): Conntr
   const address = readIp(original, CTA_IP[family].DST);
   const translatedTo = readIp(attributesOf(attributes.get(CTA.TUPLE_REPLY)), CTA_IP[family].SRC);
   if (protocol === undefined || high === undefined || low === undefined || !address || !translatedTo) return undefined;
-  return { protocol, address, port: high * 256 + low, translatedTo, hasSeenReply };
+  const source = readIp(original, CTA_IP[family].SRC) ?? "";
+  return { protocol, source, address, port: high * 256 + low, translatedTo, hasSeenReply };
 }
 
 /**

@@ -34,7 +34,10 @@ const combined = new Transcript();
 let failed = 0;
 for (let seed = first; seed < first + runs; seed++) {
   // Even and odd seeds already differ in when they heal, so the settings alternate in pairs and in fours.
-  const settings = { probesAllPeers: seed % 4 >= 2, avoidsDeadNodes: seed % 8 >= 4 };
+  const settings = {
+    probesAllPeers: seed % 4 >= 2,
+    avoidsDeadNodes: seed % 16 >= 12 ? ("all" as const) : seed % 8 >= 4,
+  };
   const run = randomRun({ seed, ...settings, addresses6: 1, recordsTranscript: true, ...options });
   combined.append(seed, run.digest);
   if (run.violations.length === 0) continue;

@@ -3,9 +3,11 @@
  * the rest saves cache memory, and time on every reconcile. There can be thousands of Services with up to 256 KiB of
  * annotations each, and `kubectl apply` stores a copy of the whole object in an annotation.
  */
+
 import { MARK_PODS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import { asText, fields, type Json, type JsonObject } from "../../../lib/model/decode.ts";
 import { parseService, type Service } from "../../../lib/model/service.ts";
+import { STEER_BACKENDS_ANNOTATION } from "../../../lib/model/steering.ts";
 import { byteLength, truncateToBytes } from "../../../lib/model/text.ts";
 import {
   HOSTNAME_ANNOTATION,
@@ -23,6 +25,7 @@ const SUPPORTED_ANNOTATIONS = [
   RENUMBER_ANNOTATION,
   ...SHARING_ANNOTATIONS,
   HOSTNAME_ANNOTATION,
+  STEER_BACKENDS_ANNOTATION,
 ];
 /** The warning about unknown annotations lists at most this many, so more need not be kept. */
 const MAX_UNSUPPORTED_ANNOTATIONS = 4;

@@ -7,6 +7,7 @@ import { formatIp } from "../../../lib/address/ip.ts";
 import { parseAddresses } from "../../../lib/address/user-input.ts";
 import { MARK_PODS_ANNOTATION } from "../../../lib/model/dead-nodes.ts";
 import type { Service } from "../../../lib/model/service.ts";
+import { STEER_BACKENDS_ANNOTATION } from "../../../lib/model/steering.ts";
 import { editDistance } from "../../../lib/model/text.ts";
 import {
   HOSTNAME_ANNOTATION,
@@ -27,6 +28,7 @@ const SUPPORTED: readonly { readonly sources: readonly string[]; readonly aliase
   { sources: SHARING_ANNOTATIONS, aliases: ["share", "shared-ip", "allow-shared"] },
   { sources: [RENUMBER_ANNOTATION], aliases: [] },
   { sources: [HOSTNAME_ANNOTATION], aliases: [] },
+  { sources: [STEER_BACKENDS_ANNOTATION], aliases: [] },
   { sources: [MARK_PODS_ANNOTATION], aliases: [] },
 ];
 const DOMAINS = ["berth.dev", "metallb.io", "metallb.universe.tf"];

@@ -95,8 +95,8 @@ export class Layer2Protocol implements Protocol {
     return findDhcpRole(this.state, pool);
   }
 
-  setAvoidsDeadNodes(isEnabled: boolean): void {
-    this.#speaker.post({ type: "avoid-dead-nodes", isEnabled });
+  setAvoidsDeadNodes(setting: boolean | "all"): void {
+    this.#speaker.post({ type: "avoid-dead-nodes", setting });
   }
 
   /** Adds a listener that is called after each step of the main loop. */

@@ -79,7 +79,7 @@ function applyInput(batch: Batch, input: SpeakerInput, now: number): void {
       batch.state = { ...batch.state, probesAllPeers: input.isEnabled };
       break;
     case "avoid-dead-nodes":
-      batch.state = { ...batch.state, avoidsDeadNodes: input.isEnabled };
+      batch.state = { ...batch.state, avoidsDeadNodes: input.setting };
       break;
     case "synced":
       batch.state = { ...batch.state, synced: true };

@@ -171,7 +171,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
   const relevant = all.filter((host) => host.vips.length > 0 || mayRunReadyPods(state, host.node));
   const nonVoters = new Set(relevant.map((host) => host.node)).difference(voters);
   const monitored = nodesMonitoredBy(state.node, [...voters], [...nonVoters]);
-  const followsAllAlarms = state.avoidsDeadNodes && state.table.length > 0;
+  const followsAllAlarms = state.avoidsDeadNodes === "all" || (state.avoidsDeadNodes && state.table.length > 0);
   const plans = all.map((host) => ({
     ...host,
     monitored: monitored.has(host.node),
@@ -188,7 +188,7 @@ function planSegment(state: SpeakerState, own: NodeInterface, held: readonly Hol
 
 /** Whether the death of any peer must be detected, because of its pods, and not only that of a holder. */
 function findsDeadPods({ probesAllPeers, avoidsDeadNodes }: SpeakerState): boolean {
-  return probesAllPeers || avoidsDeadNodes;
+  return probesAllPeers || avoidsDeadNodes !== false;
 }
 
 /** A node's pods get traffic until its Node is NotReady, even if its speaker's Lease has expired or was released. */

@@ -125,8 +125,8 @@ export interface SpeakerState {
   readonly scan: ScanState;
   /** Peers that hold no address are probed continuously too. See TargetPlan.probesNodeAddress. */
   readonly probesAllPeers: boolean;
-  /** avoidDeadNodes works. That has the same effect, and a holder also follows the alarms about any peer. */
-  readonly avoidsDeadNodes: boolean;
+  /** avoidDeadNodes works. That has the same effect, and a holder (with "all", any node) follows all alarms. */
+  readonly avoidsDeadNodes: boolean | "all";
   /** The default gateway of each interface. It is probed too, because its reply proves that this node's link works. */
   readonly gateways: ReadonlyMap<string, Gateway>;
   /** The last probe plan as JSON, and when it must be recomputed. */
@@ -199,7 +199,7 @@ export type SpeakerInput =
   | { readonly type: "api"; readonly up: boolean }
   | { readonly type: "worker"; readonly message: FromWorker }
   | HostInput
-  | { readonly type: "avoid-dead-nodes"; readonly isEnabled: boolean }
+  | { readonly type: "avoid-dead-nodes"; readonly setting: boolean | "all" }
   /** The result of reading a VirtualIP from the API server. */
   | { readonly type: "read"; readonly name: string; readonly id: number; readonly result: ReadResult }
   /** The result of a successful "read-kubelet-lease". */

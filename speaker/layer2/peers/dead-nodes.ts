@@ -33,6 +33,8 @@ const LAST_REPLY_SLACK_MS = 5_000;
  * come too late: a client on a LAN retransmits 6.6 s after the fault, and then not before 13 s.
  */
 const CONFIRM_MS = 3_100;
+/** The same for connections to ClusterIPs, which must survive a short partition, as they do without Berth. */
+const LONG_DEAD_MS = 30_000;
 
 /** The parts of the main loop's state that show which nodes are dead. */
 export interface PeerView extends SuspectView {
@@ -105,9 +107,10 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
       continue;
     const [known, { renewTime, instance }] = [after.get(node), peer.lease];
     const dead: DeadNode = known && isDead(known) ? known : { state: "dead", renewTime, instance, sinceMs: reportedMs };
-    const hasLasted = reportedMs - Math.max(lastReplyMs, dead.sinceMs) >= CONFIRM_MS;
-    const confirms = dead.state === "dead" && hasLasted && isGoneEverywhere(view, node);
-    after.set(node, confirms ? { ...dead, state: "confirmed" } : dead);
+    const lastedMs = reportedMs - Math.max(lastReplyMs, dead.sinceMs);
+    const state = lastedMs >= LONG_DEAD_MS ? "long-dead" : "confirmed";
+    const confirms = dead.state !== state && lastedMs >= CONFIRM_MS && isGoneEverywhere(view, node);
+    after.set(node, confirms ? { ...dead, state } : dead);
   }
   return keepIfEqual(before, after);
 }
@@ -130,7 +133,7 @@ function checkForReturn(view: PeerView, node: string, dead: DeadNode, now: numbe
     return { ...dead, state: "restarted", restartedMs: now };
   if (isGone && dead.hasReplied === true) return { ...dead, state: "dead", hasReplied: false };
   // A confirmation lapses with the verdict, since the node may be serving again long before it renews its Lease.
-  return dead.state === "confirmed" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
+  return dead.state !== "dead" && !(isGone && isGoneEverywhere(view, node)) ? { ...dead, state: "dead" } : dead;
 }
 
 /**

@@ -12,3 +12,9 @@ export const addressSteered = gauge(
   "1 while avoidDeadNodes keeps new connections to the address away from the pods of the dead node. Absent otherwise.",
   ["address", "dead_node"],
 );
+
+export const steeredPorts = gauge(
+  "berth_speaker_steered_ports",
+  "Ports that avoidDeadNodes steers on this node, by the kind of their address: load-balancer, cluster-ip or pod-ip.",
+  ["kind"],
+);

@@ -16,7 +16,7 @@ interface Layer2Source {
   readonly state: Layer2View & SteeringView;
   readonly links: readonly Link[];
   onStep(listener: () => void): void;
-  setAvoidsDeadNodes(isEnabled: boolean): void;
+  setAvoidsDeadNodes(setting: boolean | "all"): void;
 }
 
 /** If all features are turned off, the protocol only deletes leftover tables. */
@@ -52,13 +52,14 @@ export function createSteeringProtocol(context: ProtocolContext, layer2: Layer2S
     ...context,
     podName: flags.podName,
     runNft,
+    isAll: flags.avoidDeadNodes === "all",
     deleteTable,
     deleteConntrackEntries,
     hasNetAdmin: hasNetAdmin(),
     readLayer2: () => layer2.state,
     readHost: () => ({ links: layer2.links, proxy: proxy.presence() }),
     hasProxyStopped: () => proxy.hasStopped(),
-    setWorking: (isWorking) => layer2.setAvoidsDeadNodes(isWorking),
+    setWorking: (isWorking) => layer2.setAvoidsDeadNodes(isWorking && flags.avoidDeadNodes),
     onReport: (report) => heartbeat.setReport("steering", report),
   });
   layer2.onStep(() => steering.onLayer2Step());

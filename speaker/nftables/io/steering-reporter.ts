@@ -8,7 +8,7 @@ import type { Logger } from "../../../lib/runtime/log.ts";
 import type { AvoidedNodes } from "../../avoided-nodes.ts";
 import { writeEvent } from "../../write-event.ts";
 import type { AffectedPort } from "../steering/plan.ts";
-import { addressSteered, featureWorking } from "./metrics.ts";
+import { addressSteered, featureWorking, steeredPorts } from "./metrics.ts";
 import { warnAboutNode } from "./node-event.ts";
 
 const MAX_ADDRESSES_PER_MESSAGE = 10;
@@ -18,6 +18,8 @@ export interface SteeringReporterOptions {
   readonly node: string;
   readonly instance: string;
   readonly podName: string;
+  /** The setting is `all`. */
+  readonly isAll: boolean;
   readonly api: Pick<KubeApi, "create">;
   readonly clock: Clock;
   readonly log: Logger;
@@ -45,10 +47,18 @@ export class SteeringReporter {
   }
 
   publish({ isWorking, problem: cause, deadNodes, steered }: SteeringStatus): void {
-    const { instance, onReport } = this.#options;
+    const { instance, isAll, onReport } = this.#options;
     const addresses = new Map<string, Set<string>>();
-    for (const { address, dead } of isWorking ? steered : [])
-      for (const { node } of dead) addresses.getOrInsertComputed(node, () => new Set()).add(address);
+    const counts = { "load-balancer": 0, "cluster-ip": 0, "pod-ip": 0 };
+    for (const { kind, address, dead } of isWorking ? steered : []) {
+      counts[kind] += 1;
+      for (const { node } of dead) {
+        const listed = addresses.getOrInsertComputed(node, () => new Set());
+        // Every node steers the other kinds, of which there can be thousands, so they are only counted.
+        if (kind === "load-balancer") listed.add(address);
+      }
+    }
+    for (const [kind, count] of Object.entries(counts)) steeredPorts.set({ kind }, count);
     this.#reportChanges(addresses, deadNodes);
     featureWorking.set({ feature: "avoidDeadNodes" }, Number(isWorking));
     const problem = cause === undefined ? "" : `avoidDeadNodes does not work: ${cause}`;
@@ -59,7 +69,7 @@ export class SteeringReporter {
       addresses: [...all].slice(0, STEERED_ADDRESSES_MAX),
       ...(deadNodes.get(node)?.state === "suspected" ? ({ isSuspected: true } as const) : {}),
     }));
-    const report = { instance, isWorking, problem, deadNodes: reported };
+    const report = { instance, isWorking, ...(isAll && { isAll }), problem, deadNodes: reported };
     if (JSON.stringify(report) !== JSON.stringify(this.#report)) onReport(JSON.stringify(report));
     this.#report = report;
   }
@@ -70,6 +80,8 @@ export class SteeringReporter {
       if (!after.has(node)) this.#options.log.info({ deadNode: node }, "Stopped steering around the node's pods");
     }
     for (const [node, addresses] of after) {
+      if (!this.#addresses.has(node))
+        this.#options.log.info({ deadNode: node }, "Started steering around the node's pods");
       for (const address of addresses) addressSteered.set({ address, dead_node: node }, 1);
       const added = [...addresses.difference(this.#addresses.get(node) ?? new Set())];
       if (added.length === 0) continue;

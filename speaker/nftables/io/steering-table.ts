@@ -33,7 +33,8 @@ export class SteeringTable {
     const ip = this.#family === 4 ? "192.0.2.1" : "2001:db8::1";
     const live = [1, 2].map((port) => ({ ip, port }));
     const port = { address: ip, protocol: "tcp", port: 1, sources: [ip], live } as const;
-    const problem = await this.#write(renderSteering(this.#family, [port], true));
+    const ports = (["load-balancer", "cluster-ip"] as const).map((kind) => ({ kind, ...port }));
+    const problem = await this.#write(renderSteering(this.#family, ports, true));
     if (problem !== undefined) return problem;
     await this.remove();
     return this.#deleteEntries(() => false);

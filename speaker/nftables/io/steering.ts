@@ -1,7 +1,8 @@
 /**
  * The setting avoidDeadNodes. kube-proxy uses a dead node's pods until the control plane marks them not ready, which
  * never happens if that died too. Meanwhile the holder translates new connections for its addresses to the other pods,
- * and deletes the conntrack entries that lead to the dead ones, so that a client's repeated SYN reaches a live pod.
+ * and deletes the conntrack entries that lead to the dead ones, so that a client's repeated SYN reaches a live pod. With
+ * `all`, every speaker does the same for its own node's connections inside the cluster.
  *
  * It only observes the main loop, and needs no API server. Only the process that holds the node's Lease writes rules.
  * Dropping SYNs to the dead pod instead, so that the retry chooses again, still failed 3 of 265 requests.
@@ -16,6 +17,7 @@ import type { Protocol } from "../../protocol.ts";
 import { recoverInformers, type WatchEvent, type Watches } from "../../watches.ts";
 import { MISSING_NET_ADMIN, steeringDataPlaneProblem } from "../problems.ts";
 import { planDeletions } from "../steering/deletions.ts";
+import { findInClusterPorts } from "../steering/in-cluster.ts";
 import { type AffectedPort, findAffectedPorts, planRuleLifetimes, portKey } from "../steering/plan.ts";
 import { type ServiceSummary, summariseService } from "../steering/services.ts";
 import type { HostState } from "./keeper.ts";
@@ -37,7 +39,7 @@ export interface SteeringView {
 
 export interface SteeringOptions extends SteeringKernel, SteeringReporterOptions, InformerDeps {
   readonly api: KubeApi;
-  readonly watches: Pick<Watches, "backendsOf" | "relistSlices">;
+  readonly watches: Pick<Watches, "backendsOf" | "servicesWithSlices" | "networkOf" | "relistSlices">;
   readonly hasNetAdmin: boolean;
   readonly readLayer2: () => SteeringView;
   readonly readHost: () => Pick<HostState, "links" | "proxy">;
@@ -71,7 +73,8 @@ export class Steering implements Protocol {
     this.#tables = { 4: new SteeringTable(4, options), 6: new SteeringTable(6, options) };
     this.#updates = new UpdateLoop(() => this.#update(), options.log);
     this.#reporter = new SteeringReporter(options);
-    const source = { path: apiPath("v1", "services"), query: { fieldSelector: "spec.type=LoadBalancer" } };
+    const query = options.isAll ? {} : { fieldSelector: "spec.type=LoadBalancer" };
+    const source = { path: apiPath("v1", "services"), query };
     const [onChange, onSynced] = [() => this.#updateIfAnyDead(), () => void this.#updates.request()];
     this.#services = createInformer(options.api, { ...source, parse: summariseService, onChange, onSynced }, options);
   }
@@ -168,15 +171,18 @@ export class Steering implements Protocol {
   }
 
   #findAffectedPorts(deadNodes: AvoidedNodes, { table }: SteeringView): readonly AffectedPort[] {
-    const held = new Set(table.map(({ address }) => address));
-    const slicesOf = (service: string) => this.#options.watches.backendsOf(service);
-    return findAffectedPorts({
-      held,
+    const { node, watches, isAll } = this.#options;
+    const input = {
+      node,
+      held: new Set(table.map(({ address }) => address)),
       deadNodes,
       ruleLifetimes: this.#ruleLifetimes,
       services: this.#services.list(),
-      slicesOf,
-    });
+      servicesWithSlices: watches.servicesWithSlices(),
+      slicesOf: (service: string) => watches.backendsOf(service),
+      networkOf: (name: string) => watches.networkOf(name),
+    };
+    return [...findAffectedPorts(input), ...(isAll ? findInClusterPorts(input) : [])];
   }
 
   async #apply(ports: readonly AffectedPort[], steered: readonly AffectedPort[], deadNodes: AvoidedNodes) {

@@ -11,8 +11,18 @@ const DELETED_KINDS: Readonly<Record<AvoidedNode["state"], readonly ("unanswered
   suspected: ["unanswered"],
   dead: ["unanswered", "udp"],
   confirmed: ["unanswered", "udp", "open"],
+  "long-dead": ["unanswered", "udp", "open"],
   restarted: [],
 };
+
+function deletedKinds({ kind }: AffectedPort, state: AvoidedNode["state"] = "restarted") {
+  return DELETED_KINDS[kind === "cluster-ip" && state === "confirmed" ? "dead" : state];
+}
+
+/** Only an ingress's connections to a pod IP may be deleted, so those keys start with the source. */
+function keyPrefixes(port: AffectedPort): readonly string[] {
+  return port.kind === "pod-ip" ? (port.sources ?? []).map((source) => `${source} ${portKey(port)}`) : [portKey(port)];
+}
 
 /** In a deletion key, separates the port from the IPs of its live pods. */
 const UNLESS_TO = " unanswered unless to ";
@@ -25,11 +35,13 @@ const UNLESS_TO = " unanswered unless to ";
 export function planDeletions(ports: readonly AffectedPort[], deadNodes: AvoidedNodes): ReadonlySet<string> {
   const toDeadPods = ports.flatMap((port) =>
     port.dead.flatMap(({ ip, node }) =>
-      DELETED_KINDS[deadNodes.get(node)?.state ?? "restarted"].map((kind) => `${portKey(port)} ${ip} ${kind}`),
+      deletedKinds(port, deadNodes.get(node)?.state).flatMap((kind) =>
+        keyPrefixes(port).map((prefix) => `${prefix} ${ip} ${kind}`),
+      ),
     ),
   );
   const stale = ports
-    .filter(({ dead }) => dead.some(({ isReady }) => isReady))
+    .filter(({ kind, dead }) => kind !== "pod-ip" && dead.some(({ isReady }) => isReady))
     .map((port) => `${portKey(port)}${UNLESS_TO}${port.live.map(({ ip }) => ip).join()}`);
   return new Set([...toDeadPods, ...stale]);
 }
@@ -47,7 +59,9 @@ export function matchDeletions(deletions: ReadonlySet<string>): (entry: Conntrac
     [...deletions].map((key) => key.split(UNLESS_TO)).map(([port, ips]) => [port, ips?.split(",")]),
   );
   return (entry) => {
-    const isListed = (kind: string) => deletions.has(`${portKey(entry)} ${entry.translatedTo} ${kind}`);
+    const key = `${portKey(entry)} ${entry.translatedTo}`;
+    const isListed = (kind: string) =>
+      deletions.has(`${key} ${kind}`) || deletions.has(`${entry.source} ${key} ${kind}`);
     if (entry.hasSeenReply) return isListed(entry.protocol === "tcp" ? "open" : "udp");
     return isListed("unanswered") || liveIps.get(portKey(entry))?.includes(entry.translatedTo) === false;
   };

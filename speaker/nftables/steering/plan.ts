@@ -9,14 +9,14 @@
  * - Connections that `keepConnections` passes to a previous holder are not reset. With `nf_conntrack_tcp_loose=0`,
  *   others may hang too. A UDP flow that starts while a firewall reload has deleted the rules stays with its pod.
  */
-import { type Family, formatIp, parseIp } from "../../../lib/address/ip.ts";
+import type { Family } from "../../../lib/address/ip.ts";
 import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import type { ServicePort } from "../../../lib/model/service.ts";
 import { type AvoidedNodes, isDead, PROXY_LAG_MS } from "../../avoided-nodes.ts";
 import { toDisjointRanges } from "../addresses.ts";
 import type { ServiceSummary } from "./services.ts";
 
-interface Backend {
+export interface Backend {
   readonly ip: string;
   readonly port: number;
   readonly node: string;
@@ -25,11 +25,13 @@ interface Backend {
 
 /** A port that has endpoints on a dead node or still has a rule, and has ready endpoints elsewhere. */
 export interface AffectedPort {
+  /** What `address` is. in-cluster.ts finds the last two kinds. */
+  readonly kind: "load-balancer" | "cluster-ip" | "pod-ip";
   readonly family: Family;
   readonly address: string;
   readonly protocol: "tcp" | "udp";
   readonly port: number;
-  /** The clients that may connect, as ranges that do not overlap; undefined if all may. */
+  /** The clients that are steered, as IPs or ranges that do not overlap; undefined if all are. */
   readonly sources: readonly string[] | undefined;
   readonly live: readonly Backend[];
   /** Includes those that are no longer ready, since connections to them may still be open. */
@@ -55,37 +57,50 @@ export function findAffectedPorts(input: SteeringInput): readonly AffectedPort[]
   const byPort = Map.groupBy(all, ({ address, port }) => `${address} ${port.protocol} ${port.port}`);
   // If two Services claim the same port, it is unknown which one kube-proxy serves.
   const unambiguous = [...byPort.values()].filter((claims) => claims.length === 1).flat();
-  return unambiguous.flatMap(({ service, address, port }) => planPort(input, service, address, port) ?? []);
+  return unambiguous.flatMap(({ service, address, port }) => {
+    // Whether ranges of only the other family restrict this one is kube-proxy's decision.
+    const ranges = service.sourceRanges?.filter((range) => familyOf(range) === familyOf(address));
+    const sources = ranges && toDisjointRanges(ranges);
+    if (!service.isSteerable || sources?.length === 0) return [];
+    return planServicePort(input, service, port, { kind: "load-balancer", address, sources });
+  });
 }
 
-function planPort(
-  { deadNodes, ruleLifetimes, slicesOf }: SteeringInput,
+type Destination = Pick<AffectedPort, "kind" | "address" | "sources">;
+
+export function planServicePort(
+  input: SteeringInput,
   service: ServiceSummary,
-  address: string,
   port: ServicePort,
-): AffectedPort | undefined {
-  if (!service.isSteerable || port.protocol === "SCTP") return undefined;
-  const family = familyOf(address);
-  const slices = slicesOf(service.key);
-  const isOnDeadNode = ({ node }: { readonly node: string }) => isDead(deadNodes.get(node));
-  const mayBeDead = (one: { readonly node: string }) =>
-    isOnDeadNode(one) || deadNodes.get(one.node)?.state === "suspected";
-  const id = { address, protocol: port.protocol === "TCP" ? "tcp" : "udp", port: port.port } as const;
-  const hasRule = ruleLifetimes.has(portKey(id));
-  if (!hasRule && !slices.some(({ endpoints }) => endpoints.some(mayBeDead))) return undefined;
-  const backends = backendsOf(withoutReusedIps(slices, mayBeDead), port, family);
+  destination: Destination,
+): readonly AffectedPort[] {
+  const slices = withoutReusedIps(input.slicesOf(service.key), ({ node }) => mayBeDead(input.deadNodes, node));
+  return planPort(input, port, destination, backendsOf(slices, port, familyOf(destination.address)));
+}
+
+export function mayBeDead(deadNodes: AvoidedNodes, node: string): boolean {
+  return isDead(deadNodes.get(node)) || deadNodes.get(node)?.state === "suspected";
+}
+
+/** Divides the backends into live and dead ones. Returns the port, or nothing if it is not affected. */
+export function planPort(
+  { deadNodes, ruleLifetimes }: SteeringInput,
+  { protocol, port }: ServicePort,
+  destination: Destination,
+  backends: readonly Backend[],
+): readonly AffectedPort[] {
+  if (protocol === "SCTP") return [];
+  const id = { ...destination, protocol: protocol === "TCP" ? "tcp" : "udp", port } as const;
   // The pods on a suspected node stay in use if there are no others.
-  const isAvoided = backends.some((backend) => backend.isReady && !mayBeDead(backend)) ? mayBeDead : isOnDeadNode;
+  const avoidsSuspects = backends.some(({ isReady, node }) => isReady && !mayBeDead(deadNodes, node));
+  const isAvoided = ({ node }: Backend) => (avoidsSuspects ? mayBeDead(deadNodes, node) : isDead(deadNodes.get(node)));
   const dead = backends.filter(isAvoided);
   const ready = backends.filter((backend) => backend.isReady && !isAvoided(backend));
   // Pods on a node that has just restarted may be listed from before, so they are the last resort.
   const trusted = ready.filter(({ node }) => !deadNodes.has(node));
   const live = trusted.length > 0 ? trusted : ready;
-  // Whether ranges of only the other family restrict this one is kube-proxy's decision.
-  const ranges = service.sourceRanges?.filter((range) => familyOf(range) === family);
-  const sources = ranges && toDisjointRanges(ranges);
-  if ((dead.length === 0 && !hasRule) || live.length === 0 || sources?.length === 0) return undefined;
-  return { family, ...id, sources, live, dead };
+  if ((dead.length === 0 && !ruleLifetimes.has(portKey(id))) || live.length === 0) return [];
+  return [{ family: familyOf(id.address), ...id, live, dead }];
 }
 
 /** A dead node starts no pods, so an IP that is also listed on another node has been given to a pod there. */
@@ -95,29 +110,28 @@ function withoutReusedIps(
 ): readonly SliceBackends[] {
   const elsewhere = slices.flatMap(({ endpoints }) => endpoints).filter((one) => !isOnDeadNode(one));
   const ips = new Set(elsewhere.map(({ ip }) => ip));
-  return slices.map(({ ports, endpoints }) => ({
-    ports,
-    endpoints: endpoints.filter((one) => !isOnDeadNode(one) || !ips.has(one.ip)),
+  return slices.map((slice) => ({
+    ...slice,
+    endpoints: slice.endpoints.filter((one) => !isOnDeadNode(one) || !ips.has(one.ip)),
   }));
 }
 
 /** A named port can have a different number in each slice, and an endpoint can be in two slices for a moment. */
-function backendsOf(slices: readonly SliceBackends[], port: ServicePort, family: Family): readonly Backend[] {
+export function backendsOf(slices: readonly SliceBackends[], port: ServicePort, family: Family): readonly Backend[] {
   const byTarget = new Map<string, Backend>();
   for (const { ports, endpoints } of slices) {
     const target = ports.find(({ name, protocol }) => name === port.name && protocol === port.protocol)?.port;
     for (const endpoint of endpoints) {
-      const ip = parseIp(endpoint.ip);
-      if (target === undefined || !ip.ok || ip.value.family !== family) continue;
-      const key = `${formatIp(ip.value)} ${target}`;
+      if (target === undefined || familyOf(endpoint.ip) !== family) continue;
+      const key = `${endpoint.ip} ${target}`;
       // A pod may have been given the IP of one that is terminating.
-      if (byTarget.get(key)?.isReady !== true) byTarget.set(key, { ...endpoint, ip: formatIp(ip.value), port: target });
+      if (byTarget.get(key)?.isReady !== true) byTarget.set(key, { ...endpoint, port: target });
     }
   }
   return [...byTarget.values()];
 }
 
-function familyOf(text: string): Family {
+export function familyOf(text: string): Family {
   return text.includes(":") ? 6 : 4;
 }
 

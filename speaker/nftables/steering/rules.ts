@@ -15,7 +15,8 @@ export const STEERING_SECONDS = 30;
 /** kube-proxy's default mark for masquerading. In iptables mode it also passes a FORWARD chain whose policy is DROP. */
 const MASQUERADE_MARK = "0x4000";
 
-export type PortRule = Pick<AffectedPort, "address" | "protocol" | "port" | "sources"> & {
+/** All ports for ClusterIPs have the same `sources`, and so have all ports for pod IPs. */
+export type PortRule = Pick<AffectedPort, "kind" | "address" | "protocol" | "port" | "sources"> & {
   readonly live: readonly { readonly ip: string; readonly port: number }[];
 };
 
@@ -24,25 +25,29 @@ export function renderSteering(family: Family, ports: readonly PortRule[], isIne
   const { ip, setType } = SYNTAX[family];
   const table = `table ${ip} ${STEERING_TABLE}`;
   const elements = isInert ? "" : ` elements = ${addressSet(ports)};`;
-  const targets = ports.map(
-    (one, index) => `${literal(one.address)} . ${one.protocol} . ${one.port} : goto port_${index}`,
-  );
   const isMarked = `meta mark & ${MASQUERADE_MARK} != 0 ct original ${ip} daddr @live`;
   return [
     `add ${table}`,
     `delete ${table}`,
     `${table} {`,
     `  set live { ${setType}; flags timeout; timeout ${STEERING_SECONDS}s;${elements} }`,
-    ...ports.flatMap((port, index) => chain(`port_${index}`, portRules(family, port))),
+    ...translationChains(family, ports),
     // Just before kube-proxy's translation (-100). Any packet that is not translated here goes on to that.
     ...chain("prerouting", [
       "type nat hook prerouting priority -101;",
-      `${ip} daddr @live ${ip} daddr . meta l4proto . th dport vmap { ${targets.join(", ")} }`,
+      `${ip} daddr != @live return`,
+      "jump load-balancer",
+      ...(["cluster-ip", "pod-ip"] as const).flatMap((kind) => {
+        const sources = ports.find((port) => port.kind === kind)?.sources ?? [];
+        return sources.length === 0 ? [] : `${ip} saddr ${setOf(sources)} jump ${kind}`;
+      }),
     ]),
+    ...(ports.some(({ kind }) => kind === "cluster-ip") ? outputChain(family) : []),
     // Just after kube-proxy's masquerading (100), in case that uses another mark. Replies would then bypass this node.
     ...chain("postrouting", [
       "type nat hook postrouting priority 101;",
       `${isMarked} meta mark set meta mark ^ ${MASQUERADE_MARK} masquerade fully-random`,
+      ...hairpinRules(family, ports),
     ]),
     ...chain("empty", []),
     "}",
@@ -60,12 +65,52 @@ function addressSet(ports: readonly PortRule[]): string {
   return setOf([...new Set(ports.map(({ address }) => address))]);
 }
 
+/** A chain for each kind, which goes to the port's rules. Ports with the same rules share their chain. */
+function translationChains(family: Family, ports: readonly PortRule[]): readonly string[] {
+  const names = new Map<string, string>();
+  const byKind = (["load-balancer", "cluster-ip", "pod-ip"] as const).flatMap((kind) => {
+    const targets = ports
+      .filter((port) => port.kind === kind)
+      .map((port) => {
+        const name = names.getOrInsert(portRules(family, port).join("\n"), `port_${names.size}`);
+        return `${literal(port.address)} . ${port.protocol} . ${port.port} : goto ${name}`;
+      });
+    const lookUp = `${SYNTAX[family].ip} daddr . meta l4proto . th dport vmap { ${targets.join(", ")} }`;
+    return chain(kind, targets.length === 0 ? [] : [lookUp]);
+  });
+  return [...[...names].flatMap(([rules, name]) => chain(name, rules.split("\n"))), ...byKind];
+}
+
+/** Steers the node's own processes, masqueraded as by kube-proxy. Only an untranslated packet returns from the jump. */
+function outputChain(family: Family): readonly string[] {
+  const toggleMark = `meta mark set meta mark ^ ${MASQUERADE_MARK}`;
+  return chain("output", [
+    "type nat hook output priority -101;",
+    `${SYNTAX[family].ip} daddr != @live return`,
+    `meta mark & ${MASQUERADE_MARK} != 0 return`,
+    `${toggleMark} jump cluster-ip`,
+    toggleMark,
+  ]);
+}
+
+/** A pod keeps its source address, on which NetworkPolicies depend, unless it reaches itself. */
+function hairpinRules(family: Family, ports: readonly PortRule[]): readonly string[] {
+  const { ip } = SYNTAX[family];
+  const pods = ports.flatMap(({ kind, live }) => (kind === "load-balancer" ? [] : live.map((pod) => pod.ip)));
+  const pairs = [...new Set(pods)].map((pod) => `${literal(pod)} . ${pod}`);
+  const isSteered = `ct status dnat ct original ${ip} daddr @live`;
+  return pairs.length === 0
+    ? []
+    : [`${isSteered} ${ip} saddr . ${ip} daddr { ${pairs.join(", ")} } masquerade fully-random`];
+}
+
 /** Each pod is equally likely: the first of n is chosen with 1/n, the next with 1/(n - 1), and so on. */
-function portRules(family: Family, { protocol, sources, live }: PortRule): readonly string[] {
+function portRules(family: Family, { kind, protocol, sources, live }: PortRule): readonly string[] {
   const dnat = live.map(({ ip, port }, index) => {
     const chance = index === live.length - 1 ? "" : `numgen random mod ${live.length - index} == 0 `;
     return `${chance}meta l4proto ${protocol} dnat to ${family === 6 ? `[${literal(ip)}]` : literal(ip)}:${port}`;
   });
+  if (kind !== "load-balancer") return dnat;
   return [
     ...(sources === undefined ? [] : [`${SYNTAX[family].ip} saddr != ${setOf(sources)} return`]),
     `meta mark set meta mark | ${MASQUERADE_MARK}`,

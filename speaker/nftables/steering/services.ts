@@ -1,8 +1,9 @@
+import { formatIp, parseIp } from "../../../lib/address/ip.ts";
 import type { Json } from "../../../lib/model/decode.ts";
-import { parseService, type ServicePort, serviceKey } from "../../../lib/model/service.ts";
-import { isSteerable } from "../../../lib/model/steering.ts";
+import { isHeadless, parseService, type ServicePort, serviceKey } from "../../../lib/model/service.ts";
+import { isInternallySteerable, isSteerable, steersBackends } from "../../../lib/model/steering.ts";
 
-/** The few fields that are cached per LoadBalancer Service, to save memory. */
+/** The few fields that are cached per Service, to save memory. */
 export interface ServiceSummary {
   /** `namespace/name`. */
   readonly key: string;
@@ -12,6 +13,10 @@ export interface ServiceSummary {
   /** All of `spec.loadBalancerSourceRanges`. The VirtualIP's copy is cut off, and is stale without a controller. */
   readonly sourceRanges: readonly string[] | undefined;
   readonly isSteerable: boolean;
+  /** Empty unless the Service `isInternallySteerable`. */
+  readonly clusterIps: readonly string[];
+  readonly isHeadless: boolean;
+  readonly steersBackends: boolean;
 }
 
 export function summariseService(raw: Json): ServiceSummary | undefined {
@@ -19,5 +24,20 @@ export function summariseService(raw: Json): ServiceSummary | undefined {
   if (service === undefined) return undefined;
   const { meta, ingress, ports, sourceRanges } = service;
   const addresses = ingress.filter(({ ipMode }) => ipMode !== "Proxy").map(({ ip }) => ip);
-  return { key: serviceKey(meta), addresses, ports, sourceRanges, isSteerable: isSteerable(service) };
+  return {
+    key: serviceKey(meta),
+    addresses,
+    ports,
+    sourceRanges,
+    isSteerable: isSteerable(service),
+    clusterIps: isInternallySteerable(service) ? service.clusterIPs.flatMap(canonicalIps) : [],
+    isHeadless: isHeadless(service),
+    steersBackends: steersBackends(service),
+  };
+}
+
+/** For `flatMap`: drops text that is not an IP address. */
+export function canonicalIps(text: string): readonly string[] {
+  const ip = parseIp(text);
+  return ip.ok ? [formatIp(ip.value)] : [];
 }

@@ -57,7 +57,7 @@ export function randomRun(options: RunOptions): RunReport {
   // After an API outage, a dead node also needs two renewals to count as alive.
   events += cluster.run(1_200 * cluster.leaseSeconds);
   if (cluster.moves.length !== moves) violations.push(`${cluster.moves.length - moves} moves after convergence`);
-  if (options.avoidsDeadNodes === true) violations.push(...checkAvoidedNodes(cluster));
+  if (options.avoidsDeadNodes) violations.push(...checkAvoidedNodes(cluster));
   const digest = cluster.transcript?.digest ?? "";
   return {
     seed: options.seed,

@@ -18,7 +18,7 @@ const settled = (options: Partial<ClusterOptions>) =>
 function avoidedBy(cluster: Cluster, node: string, onlyConfirmed = false): readonly string[] {
   return (cluster.processes.get(node) ?? []).flatMap(({ state }) =>
     [...state.avoidedNodes]
-      .filter(([, dead]) => (onlyConfirmed ? dead.state === "confirmed" : isDead(dead)))
+      .filter(([, dead]) => isDead(dead) && !(onlyConfirmed && dead.state === "dead"))
       .map(([name]) => name),
   );
 }
@@ -175,5 +175,35 @@ describe.each(SEEDS)("seed %i", (seed) => {
   test("the election keeps its guarantees under random faults", () => {
     const run = randomRun({ seed, nodes: 3, addresses: 2, faults: 8, avoidsDeadNodes: true });
     expect(run.violations.length === 0 ? "" : describeRun(run)).toBe("");
+  });
+});
+
+describe.each(SEEDS)("with all, seed %i", (seed) => {
+  /** The nodes that would reset connections to ClusterIPs. */
+  const resetting = (cluster: Cluster) =>
+    cluster.names.filter((node) =>
+      cluster.processes
+        .get(node)
+        ?.some(({ state }) => state.avoidedNodes.values().some((one) => one.state === "long-dead")),
+    );
+
+  test.each([true, false])("every node avoids a dead one, and resets only after 30 s (API up: %s)", (isApiUp) => {
+    const { cluster, idle } = withIdleNode({ seed, addresses: 1, avoidsDeadNodes: "all" });
+    const alive = cluster.names.filter((node) => node !== idle);
+    cluster.setApiUp(isApiUp);
+    injectFault(cluster, "power", idle, FOR_LONG_MS);
+    cluster.run(2_000);
+    expect(alive.map((node) => avoidedBy(cluster, node))).toEqual(alive.map(() => [idle]));
+    expect(seenDuring(cluster, 28_000, () => resetting(cluster))).toEqual([]);
+    expect(seenDuring(cluster, 6_000, () => resetting(cluster))).toEqual(alive);
+  });
+
+  test.each([4, 8])("two even partitions of %i nodes, for 20 s each, reset no connection to a ClusterIP", (nodes) => {
+    const { cluster } = settled({ seed, nodes, avoidsDeadNodes: "all" });
+    cluster.setApiUp(false);
+    for (let round = 0; round < 2; round++) {
+      for (const node of cluster.names.slice(nodes / 2)) injectFault(cluster, "partition", node, 20_000);
+      expect(seenDuring(cluster, 35_000, () => resetting(cluster))).toEqual([]);
+    }
   });
 });

@@ -211,7 +211,7 @@ longTest.each([
   cluster.setApiUp(false);
   powerOff(cluster, server);
   cluster.run(63_000);
-  expect(avoided(cluster)).toEqual([`${server} confirmed`]);
+  expect(avoided(cluster)).toEqual([`${server} long-dead`]);
 });
 
 longTest("renewals that the only server stored before it rebooted do not show that it is back", () => {

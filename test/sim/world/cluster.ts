@@ -41,7 +41,7 @@ export interface ClusterOptions {
   /** The speakers probe as they do with markPodsNotReady. Default false. */
   readonly probesAllPeers?: boolean;
   /** The speakers probe, and keep track of dead nodes, as with avoidDeadNodes. Nodes have an InternalIP. Default false. */
-  readonly avoidsDeadNodes?: boolean;
+  readonly avoidsDeadNodes?: boolean | "all";
   /** Default 10. */
   readonly leaseSeconds?: number;
   /** A deliberate bug, to check that the simulation detects it. */
@@ -165,7 +165,7 @@ export class Cluster {
     const network = new SimNetwork({ segment, nodes, off }, this.transcript, timeline, random, reportViolation);
     network.hasGateway = this.#options.gateway ?? true;
     network.isUnnumbered = this.#options.unnumbered ?? false;
-    network.deliversNodeAlarms = this.#options.avoidsDeadNodes ?? false;
+    network.deliversNodeAlarms = Boolean(this.#options.avoidsDeadNodes);
     return network;
   }
 
@@ -209,7 +209,8 @@ export class Cluster {
     });
     this.processes.set(node, [...(this.processes.get(node) ?? []), process]);
     if (this.#options.probesAllPeers === true) process.post({ type: "probe-all-peers", isEnabled: true });
-    if (this.#options.avoidsDeadNodes === true) process.post({ type: "avoid-dead-nodes", isEnabled: true });
+    const setting = this.#options.avoidsDeadNodes;
+    if (setting) process.post({ type: "avoid-dead-nodes", setting });
     if (this.#paused.has(node)) process.pause();
     return process;
   }

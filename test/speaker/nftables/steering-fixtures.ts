@@ -1,4 +1,4 @@
-import type { SliceBackends } from "../../../lib/model/endpoint-slice.ts";
+import { parseSliceBackends, type SliceBackends } from "../../../lib/model/endpoint-slice.ts";
 import { parseSpeakerLease, type SpeakerLease } from "../../../lib/model/speaker-lease.ts";
 import { initialSpeakerState } from "../../../speaker/layer2/node/initial-state.ts";
 import type { PeerView } from "../../../speaker/layer2/peers/dead-nodes.ts";
@@ -73,10 +73,20 @@ export function service(spec = {}, metadata = {}, ingress: readonly object[] = [
 
 /** Each endpoint is "IP NODE", followed by "unready" if it is not ready. */
 export function slice(endpoints: readonly string[], port: Partial<SliceBackends["ports"][number]> = {}): SliceBackends {
-  return {
+  return parseSliceBackends({
+    metadata: { labels: { "endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io" } },
     ports: [{ name: "http", protocol: "TCP", port: 8080, ...port }],
     endpoints: endpoints
       .map((text) => text.split(" "))
-      .map(([ip = "", node = "", state]) => ({ ip, node, isReady: state === undefined })),
-  };
+      .map(([ip = "", nodeName = "", state]) => ({
+        addresses: [ip],
+        nodeName,
+        conditions: { ready: state === undefined },
+      })),
+  });
+}
+
+/** The node nX has the address 10.0.0.X, and its pods are in 10.X.0.0/24. */
+export function networkOf(node: string) {
+  return { addresses: [node, `10.0.0.${node.slice(1)}`], podCIDRs: [`10.${node.slice(1)}.0.0/24`] };
 }

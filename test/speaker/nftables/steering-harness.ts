@@ -8,12 +8,19 @@ import { Steering, type SteeringOptions } from "../../../speaker/nftables/io/ste
 import type { ConntrackEntry } from "../../../speaker/sockets/conntrack-messages.ts";
 import { FakeApi, FakeTime, settle } from "../../lib/kube/fakes.ts";
 import { LINKS } from "./fixtures.ts";
-import { healthyView, service, slice, VIP, withVerdict } from "./steering-fixtures.ts";
+import { healthyView, networkOf, service, slice, VIP, withVerdict } from "./steering-fixtures.ts";
 
 export const HEALTHY = { ...healthyView(), apiUp: true, table: [{ address: VIP }] };
 export const GONE = withVerdict(HEALTHY, "n3");
 export const STILL_GONE = withVerdict(HEALTHY, "n3", { reportedMs: 6_000 });
-export const OPEN = { protocol: "tcp", address: VIP, port: 80, translatedTo: "10.3.0.1", hasSeenReply: true } as const;
+export const OPEN = {
+  protocol: "tcp",
+  source: "10.0.0.9",
+  address: VIP,
+  port: 80,
+  translatedTo: "10.3.0.1",
+  hasSeenReply: true,
+} as const;
 export const UNANSWERED = { ...OPEN, hasSeenReply: false };
 export const TO_LIVE_POD = { ...OPEN, translatedTo: "10.1.0.1" };
 export const STEERED = [{ node: "n3", renewTime: "t0", addresses: [VIP] }];
@@ -37,7 +44,7 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
   };
   const steering = new Steering({
     ...{ node: "n1", instance: "pod/1", podName: "pod", api, clock: time, scheduler: time, log: silentLogger },
-    ...{ random: () => 0.5, hasNetAdmin: true },
+    ...{ random: () => 0.5, hasNetAdmin: true, isAll: false },
     runNft: async (script) => {
       const isRenewal = script.startsWith("flush set");
       kernel.calls.push(isRenewal ? "renew" : "write");
@@ -57,7 +64,12 @@ export function setUp(options: Partial<SteeringOptions> = {}) {
       kernel.entries = kernel.entries.filter((entry) => !matches(entry));
       return 0;
     },
-    watches: { backendsOf: () => cluster.slices, relistSlices: () => seen.lists.push("slices") },
+    watches: {
+      backendsOf: () => cluster.slices,
+      servicesWithSlices: () => ["a/web"],
+      networkOf,
+      relistSlices: () => seen.lists.push("slices"),
+    },
     readLayer2: () => ({ ...cluster.view, ...judgement }),
     readHost: () => ({ links: LINKS, proxy: "present" }),
     hasProxyStopped: () => false,

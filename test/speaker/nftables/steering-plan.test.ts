@@ -168,6 +168,7 @@ test.each([
     address: VIP,
     port: 80,
     translatedTo: "10.3.0.1",
+    source: "10.0.0.9",
     hasSeenReply: true,
     ...parts,
   } as const;

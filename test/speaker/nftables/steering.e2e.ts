@@ -106,6 +106,7 @@ describe.each(FAMILIES)("IPv$family", ({ family, ip, vip, prefix, bits }) => {
   const backend = (pod: number) => ({ ip: prefix + pod, port: 8080, node: `n${pod}`, isReady: true });
   const affected = (parts: Partial<AffectedPort> = {}): readonly AffectedPort[] =>
     PROTOCOLS.map((protocol) => ({
+      kind: "load-balancer",
       ...{ family, address: vip, protocol, port: 80, sources: undefined },
       ...{ live: LIVE.map(backend), dead: [backend(DEAD)], ...parts },
     }));

@@ -40,7 +40,9 @@ for (const family of [4, 6] as const) {
     answerPing: { nodeAddress: ip(4), restrictions: [{ addresses, sources }] },
   });
   const live = [5, 6].map((host) => ({ ip: ip(host), port: 8080 }));
-  const ports = addresses.map((address) => ({ address, protocol: "tcp", port: 80, sources, live }) as const);
+  const ports = (["load-balancer", "cluster-ip", "pod-ip"] as const).flatMap((kind) =>
+    addresses.map((address) => ({ kind, address, protocol: "tcp", port: 80, sources, live }) as const),
+  );
   for (const [name, script] of [
     [TABLE_NAME, table],
     [STEERING_TABLE, renderSteering(family, ports)],

@@ -10,6 +10,7 @@ const [PLAIN, TCP, UDP6] = datagrams("conntrack") as [Uint8Array, Uint8Array, Ui
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 const TCP_ENTRY = {
   protocol: "tcp",
+  source: "192.0.2.9",
   address: "192.0.2.200",
   port: 443,
   translatedTo: "192.0.2.14",
@@ -19,12 +20,23 @@ const TCP_ENTRY = {
 test("translated entries of both families are parsed", () => {
   expect([parseConntrackEntry(TCP, 4), parseConntrackEntry(UDP6, 6)]).toEqual([
     TCP_ENTRY,
-    { protocol: "udp", address: "2001:db8::200", port: 53, translatedTo: "2001:db8::14", hasSeenReply: false },
+    {
+      protocol: "udp",
+      source: "2001:db8::9",
+      address: "2001:db8::200",
+      port: 53,
+      translatedTo: "2001:db8::14",
+      hasSeenReply: false,
+    },
   ]);
 });
 
+test("an entry that was not translated leads to its own destination", () => {
+  const entry = parseConntrackEntry(PLAIN, 4);
+  expect(entry).toMatchObject({ translatedTo: entry?.address, hasSeenReply: true });
+});
+
 test.each([
-  ["that was not translated", PLAIN],
   ["of the other family", UDP6],
   ["in TIME_WAIT", Buffer.from(hex(TCP).replace("0500010003", "0500010007"), "hex")],
   ["for SCTP", Buffer.from(hex(TCP).replaceAll("0500010006", "0500010084"), "hex")],
