@@ -73,7 +73,11 @@ export function parseSliceBackends(raw: Json): SliceBackends {
   });
   const manager = fields(fields(fields(raw)["metadata"])["labels"])["endpointslice.kubernetes.io/managed-by"];
   const isManaged = manager === "endpointslice-controller.k8s.io";
-  return { ports: items(fields(raw)["ports"]).flatMap(parsePort), isManaged, endpoints };
+  // One invalid number in a slice that was written by hand would make nft reject the rules of every Service.
+  const ports = items(fields(raw)["ports"])
+    .flatMap(parsePort)
+    .filter(({ port }) => port >= 1 && port <= 65_535);
+  return { ports, isManaged, endpoints };
 }
 
 function parseEndpoint(raw: Json): Endpoint {

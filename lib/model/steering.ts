@@ -9,6 +9,8 @@ export const STEERING_ANNOTATION = "berth.dev/steering";
 /** On an ingress controller's Service: its pods' connections to a dead pod's IP may go to a replica. */
 export const STEER_BACKENDS_ANNOTATION = "berth.dev/steer-backends";
 export const STEERED_ADDRESSES_MAX = 256;
+/** Each port needs rules on every node, so a Service with thousands would delay the steering of all others. */
+const INTERNAL_PORTS_MAX = 100;
 /** kube-proxy ignores a Service with this label. */
 const OTHER_PROXY_LABEL = "service.kubernetes.io/service-proxy-name";
 
@@ -23,6 +25,7 @@ export function isSteerable(service: Service): boolean {
  */
 export function isInternallySteerable(service: Service): boolean {
   if (service.clusterIPs.length === 0 || isHeadless(service) || service.isInternallyLocal === true) return false;
+  if (service.ports.length > INTERNAL_PORTS_MAX) return false;
   return serviceKey(service.meta) !== "default/kubernetes" && mayChoosePod(service);
 }
 

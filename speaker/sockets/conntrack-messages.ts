@@ -17,8 +17,9 @@ const CTA_PROTO = { NUM: 1, DST_PORT: 3 };
 const CTA_PROTOINFO_TCP = 1;
 const CTA_PROTOINFO_TCP_STATE = 1;
 const TCP_CONNTRACK_TIME_WAIT = 7;
-/** A bit of the last byte of CTA_STATUS. */
+/** Bits of the last byte of CTA_STATUS. */
 const IPS_SEEN_REPLY = 0x02;
+const IPS_DST_NAT = 0x20;
 const PROTOCOLS: Readonly<Record<number, "tcp" | "udp">> = { 6: "tcp", 17: "udp" };
 const ADDRESS_FAMILY = { 4: 2, 6: 10 };
 
@@ -41,13 +42,21 @@ function attributesOf(bytes: Uint8Array | undefined, from = 0): Attributes {
   return parsed.ok ? parsed.value : new Map();
 }
 
-/** Returns undefined for any other kind of entry, and for one that cannot be parsed. */
-export function parseConntrackEntry(message: Uint8Array, family: Family): ConntrackEntry | undefined {
+/**
+ * Returns undefined for any other kind of entry, and for one that cannot be parsed. Most entries are direct (answered,
+ * and not translated), so those are parsed only with `includesDirect`.
+ */
+export function parseConntrackEntry(
+  message: Uint8Array,
+  family: Family,
+  includesDirect = false,
+): ConntrackEntry | undefined {
   const attributes = attributesOf(message, ATTRIBUTES_OFFSET);
   const status = attributes.get(CTA.STATUS)?.[3];
   if (status === undefined) return undefined;
   const hasSeenReply = (status & IPS_SEEN_REPLY) !== 0;
-  if (isTimeWait(attributes)) return undefined;
+  const isDirect = hasSeenReply && (status & IPS_DST_NAT) === 0;
+  if ((isDirect && !includesDirect) || isTimeWait(attributes)) return undefined;
   const original = attributesOf(attributes.get(CTA.TUPLE_ORIG));
   const transport = attributesOf(original.get(CTA_TUPLE.PROTO));
   const protocol = PROTOCOLS[transport.get(CTA_PROTO.NUM)?.[0] ?? 0];

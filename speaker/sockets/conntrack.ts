@@ -22,6 +22,7 @@ const BUFFER_BYTES = 65_536;
 export async function deleteConntrackEntries(
   family: Family,
   matches: (entry: ConntrackEntry) => boolean,
+  includesDirect = false,
 ): Promise<number> {
   const fds: number[] = [];
   const open = (): number => {
@@ -33,7 +34,7 @@ export async function deleteConntrackEntries(
     const [reader, writer] = [open(), open()];
     let count = 0;
     for await (const message of dump(reader, family)) {
-      const entry = parseConntrackEntry(message, family);
+      const entry = parseConntrackEntry(message, family, includesDirect);
       if (entry === undefined || !matches(entry)) continue;
       send(writer, encodeConntrackDelete(message, family));
       count += 1;

@@ -108,7 +108,7 @@ export function updateDeadNodes(before: DeadNodes, view: PeerView, now: number):
     const [known, { renewTime, instance }] = [after.get(node), peer.lease];
     const dead: DeadNode = known && isDead(known) ? known : { state: "dead", renewTime, instance, sinceMs: reportedMs };
     const lastedMs = reportedMs - Math.max(lastReplyMs, dead.sinceMs);
-    const state = lastedMs >= LONG_DEAD_MS ? "long-dead" : "confirmed";
+    const state = lastedMs >= LONG_DEAD_MS || dead.state === "long-dead" ? "long-dead" : "confirmed";
     const confirms = dead.state !== state && lastedMs >= CONFIRM_MS && isGoneEverywhere(view, node);
     after.set(node, confirms ? { ...dead, state } : dead);
   }

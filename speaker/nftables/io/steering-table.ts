@@ -1,17 +1,21 @@
 /** Applies a steering plan to the kernel: first the rules, and then the deletion of conntrack entries. */
 import type { Family } from "../../../lib/address/ip.ts";
 import { BerthError } from "../../../lib/runtime/errors.ts";
+import type { deleteConntrackEntries } from "../../sockets/conntrack.ts";
 import type { ConntrackEntry } from "../../sockets/conntrack-messages.ts";
 import { describeNftError } from "../problems.ts";
 import { matchDeletions, rememberDeletions } from "../steering/deletions.ts";
 import { type PortRule, renderRenewal, renderSteering, STEERING_TABLE } from "../steering/rules.ts";
 import type { deleteTable, RunNft } from "./kernel.ts";
 
+/** A renewal does not notice `nft flush table`, so the rules are still rewritten about once a minute. */
+const RENEWALS_PER_WRITE = 12;
+
 export interface SteeringKernel {
   readonly runNft: RunNft;
   readonly deleteTable: typeof deleteTable;
   /** Rejects with a BerthError if the entries cannot be read or deleted. */
-  readonly deleteConntrackEntries: (family: Family, matches: (entry: ConntrackEntry) => boolean) => Promise<number>;
+  readonly deleteConntrackEntries: typeof deleteConntrackEntries;
 }
 
 /** The table of one IP family. The methods that can fail resolve with the cause and the remedy. */
@@ -20,6 +24,7 @@ export class SteeringTable {
   readonly #kernel: SteeringKernel;
   /** The script that is in place, or "" if this process has no table. */
   #script = "";
+  #renewals = 0;
   /** See `rememberDeletions`. */
   #deleted: ReadonlySet<string> = new Set();
 
@@ -49,10 +54,11 @@ export class SteeringTable {
     const script = ports.length === 0 ? "" : renderSteering(this.#family, ports);
     if (script === "" && this.#script !== "") await this.remove();
     const isDue = script !== "" && (script !== this.#script || (renews && !(await this.#renew(ports))));
+    const hasPodIps = ports.some(({ kind }) => kind === "pod-ip");
     const fresh = deletions.difference(this.#deleted);
     const problem =
       (isDue ? await this.#write(script) : undefined) ??
-      (fresh.size > 0 ? await this.#deleteEntries(matchDeletions(fresh)) : undefined);
+      (fresh.size > 0 ? await this.#deleteEntries(matchDeletions(fresh), hasPodIps) : undefined);
     if (problem === undefined) this.#deleted = rememberDeletions(this.#deleted, deletions);
     return problem;
   }
@@ -63,7 +69,10 @@ export class SteeringTable {
     if (result.ok || result.reason.kind === "rejected") this.#script = "";
   }
 
+  /** Resolves with false if the whole table must be written instead. */
   async #renew(ports: readonly PortRule[]): Promise<boolean> {
+    this.#renewals += 1;
+    if (this.#renewals % RENEWALS_PER_WRITE === 0) return false;
     return (await this.#kernel.runNft(renderRenewal(this.#family, ports))).ok;
   }
 
@@ -75,8 +84,8 @@ export class SteeringTable {
     return result.ok ? undefined : describeNftError("avoidDeadNodes", result.reason.message);
   }
 
-  #deleteEntries(matches: (entry: ConntrackEntry) => boolean): Promise<string | undefined> {
-    return this.#kernel.deleteConntrackEntries(this.#family, matches).then(
+  #deleteEntries(matches: (entry: ConntrackEntry) => boolean, includesDirect = false): Promise<string | undefined> {
+    return this.#kernel.deleteConntrackEntries(this.#family, matches, includesDirect).then(
       () => undefined,
       (thrown) =>
         `conntrack entries cannot be deleted (${BerthError.from(thrown).message}). Load the module nf_conntrack_netlink, or turn the setting off`,

@@ -27,6 +27,7 @@ import { UpdateLoop } from "./update-loop.ts";
 
 /** How often a missing requirement is checked again, and the permission while there are rules. */
 const RECHECK_MS = 15_000;
+const MAX_DELAY_MS = 500;
 const MISSING_PERMISSION =
   "the speaker cannot list and watch Services. Apply deploy/optional/avoid-dead-nodes.yaml, or turn the setting off";
 
@@ -65,13 +66,15 @@ export class Steering implements Protocol {
   #kernel: { readonly problem: string | undefined } | undefined;
   #recheckAtMs = 0;
   #isWorking = false;
-  /** The dead nodes for which the caches have been relisted. */
+  /** The nodes, with whether each was dead, for which the caches have been relisted. */
   #relistedFor: ReadonlySet<string> = new Set();
 
   constructor(options: SteeringOptions) {
     this.#options = options;
     this.#tables = { 4: new SteeringTable(4, options), 6: new SteeringTable(6, options) };
-    this.#updates = new UpdateLoop(() => this.#update(), options.log);
+    // Kubernetes updates a dead node's slices one by one. With many rules, an update for each would keep the CPU busy.
+    const delayMs = () => (options.isAll ? Math.min(this.#ruleLifetimes.size / 2, MAX_DELAY_MS) : 0);
+    this.#updates = new UpdateLoop(() => this.#update(), options.log, delayMs);
     this.#reporter = new SteeringReporter(options);
     const query = options.isAll ? {} : { fieldSelector: "spec.type=LoadBalancer" };
     const source = { path: apiPath("v1", "services"), query };
@@ -198,15 +201,15 @@ export class Steering implements Protocol {
   /**
    * A watch through the dead node's API server stays open and delivers nothing, while kube-proxy may use another server.
    * The rules would then keep pods that have gone, or source ranges that were narrowed. So the caches are relisted
-   * once for each death. The informers retry until that succeeds.
+   * once when a node is suspected, and once when it is dead. The informers retry until that succeeds.
    */
   #relistAfterDeath(avoided: AvoidedNodes): void {
-    const dead = new Set(avoided.keys().filter((node) => isDead(avoided.get(node))));
-    if (!dead.isSubsetOf(this.#relistedFor)) {
+    const findings = new Set(avoided.entries().map(([name, node]) => `${name} ${isDead(node)}`));
+    if (!findings.isSubsetOf(this.#relistedFor)) {
       this.#services.relistIfStale();
       this.#options.watches.relistSlices();
     }
-    this.#relistedFor = dead;
+    this.#relistedFor = findings;
   }
 
   #recheckIfDue(hasRules: boolean): void {

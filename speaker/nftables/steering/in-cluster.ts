@@ -60,13 +60,17 @@ function listEndpoints({ services, servicesWithSlices, slicesOf, networkOf }: In
   const byKey = new Map(services.map((service) => [service.key, service]));
   const nodeIps = new Map<string, readonly string[] | undefined>();
   const ipsOf = (node: string) => networkOf(node)?.addresses.flatMap(canonicalIps);
+  // The slices can outlast a removed selector, and their IPs may since have gone to another namespace's pods.
+  const isAbandoned = (key: string, slice: SliceBackends) => slice.isManaged && byKey.get(key)?.hasSelector === false;
   return servicesWithSlices.flatMap((key) =>
-    slicesOf(key).flatMap((slice) =>
-      slice.endpoints.map(({ ip, node }) => {
-        const isPod = slice.isManaged && nodeIps.getOrInsertComputed(node, ipsOf)?.includes(ip) === false;
-        return { ip, node, slice, service: byKey.get(key), isPod };
-      }),
-    ),
+    slicesOf(key)
+      .filter((slice) => !isAbandoned(key, slice))
+      .flatMap((slice) =>
+        slice.endpoints.map(({ ip, node }) => {
+          const isPod = slice.isManaged && nodeIps.getOrInsertComputed(node, ipsOf)?.includes(ip) === false;
+          return { ip, node, slice, service: byKey.get(key), isPod };
+        }),
+      ),
   );
 }
 

@@ -16,6 +16,7 @@ export interface ServiceSummary {
   /** Empty unless the Service `isInternallySteerable`. */
   readonly clusterIps: readonly string[];
   readonly isHeadless: boolean;
+  readonly hasSelector: boolean;
   readonly steersBackends: boolean;
 }
 
@@ -31,6 +32,7 @@ export function summariseService(raw: Json): ServiceSummary | undefined {
     sourceRanges,
     isSteerable: isSteerable(service),
     clusterIps: isInternallySteerable(service) ? service.clusterIPs.flatMap(canonicalIps) : [],
+    hasSelector: Object.keys(service.selector).length > 0,
     isHeadless: isHeadless(service),
     steersBackends: steersBackends(service),
   };

@@ -29,7 +29,7 @@ const forged = (endpoints: readonly string[]) => ({ ...slice(endpoints), isManag
 /** The first app gets CLUSTER_IP. */
 function plan(apps: readonly App[], parts: Partial<InClusterInput> = {}) {
   const services = apps.flatMap(({ spec, metadata }, index) => {
-    const fullSpec = { type: "ClusterIP", clusterIPs: [`10.96.0.${index + 1}`], ...spec };
+    const fullSpec = { type: "ClusterIP", selector: { app: "x" }, clusterIPs: [`10.96.0.${index + 1}`], ...spec };
     return summariseService(service(fullSpec, { name: `s${index}`, ...metadata }, [])) ?? [];
   });
   const keys = services.map(({ key }) => key);
@@ -73,6 +73,8 @@ test.each<[string, Partial<App>]>([
   ["the exempting annotation", { metadata: EXEMPT }],
   ["another proxy", { metadata: { labels: { "service.kubernetes.io/service-proxy-name": "x" } } }],
   ["the API servers", { metadata: { namespace: "default", name: "kubernetes" } }],
+  ["an invalid target port", { slices: [slice(PODS, { port: 70_000 })] }],
+  ["101 ports", { spec: { ports: Array.from({ length: 101 }, (_, index) => ({ name: "http", port: index + 1 })) } }],
   ["no live pod", { slices: [slice(["10.2.0.1 n2 unready", `${DEAD_IP} n3`])] }],
 ])("a Service with %s is left to kube-proxy", (_, parts) => {
   expect(plan([{ ...API, ...parts }, INGRESS])).toEqual([]);
@@ -87,6 +89,7 @@ describe("a dead pod's IP", () => {
   test.each<[string, Partial<App>]>([
     ["has no annotation", { metadata: {} }],
     ["has the annotation with the value false", { metadata: { annotations: { "berth.dev/steer-backends": "false" } } }],
+    ["has lost its selector", { spec: { selector: {} } }],
     ["runs on other nodes", { slices: [slice(["10.2.0.50 n2"])] }],
     ["has hostNetwork", { slices: [slice(["10.0.0.1 n1"])] }],
     ["is listed by hand", { slices: [forged([`${INGRESS_IP} n1`])] }],
@@ -110,6 +113,11 @@ describe("a dead pod's IP", () => {
     expect(replicas([API, INGRESS], { networkOf: (node) => (node === "n3" ? undefined : networkOf(node)) })).toEqual(
       [],
     );
+  });
+
+  test("is unaffected by the old slice of a Service whose selector was removed", () => {
+    const slices = [8080, 443].map((port) => slice([`${DEAD_IP} n3`, "10.2.0.66 n2"], { port }));
+    expect(replicas([API, INGRESS, { spec: { selector: {} }, slices }])).toEqual(["10.1.0.1", "10.2.0.1"]);
   });
 
   test("is not redirected if it is the node's address", () => {

@@ -201,6 +201,39 @@ describe.each(FAMILIES)("IPv$family", ({ family, ip, vip, prefix, bits }) => {
     expect(await distinctReplies([...toLivePod, ...unanswered])).toEqual([STEERED]);
   });
 
+  describe("with all", () => {
+    const sources = [prefix + CLIENT];
+    const other = { localAddress: prefix + OTHER_CLIENT };
+    const NOT_MASQUERADED = `11 ${prefix}${CLIENT}`;
+    /** The clients stand in for pods, so their traffic passes through the node. */
+    const changeRoutes = (verb: string) => {
+      run(`ip -n ${nsOf(11)} route ${verb} ${prefix}${CLIENT} via ${prefix}${HOLDER}`);
+      run(`ip -n ${CLIENT_NS} route ${verb} ${prefix}${DEAD} via ${prefix}${HOLDER}`);
+    };
+    beforeAll(() => changeRoutes("add"));
+    afterAll(() => changeRoutes("delete"));
+
+    test("a local pod reaches a ClusterIP from its own address, and other sources are left to kube-proxy", async () => {
+      await apply(affected({ kind: "cluster-ip", sources, live: [backend(11)] }));
+      expect(await distinctReplies(tcpAndUdp())).toEqual([NOT_MASQUERADED]);
+      expect(await distinctReplies(tcpAndUdp(other))).toEqual([`${DEAD} ${other.localAddress}`]);
+    });
+
+    test("only the ingress's connections to a pod IP are redirected, and only its open ones are reset", async () => {
+      const toPod = { host: prefix + DEAD, port: 8080 };
+      const open = [...flows("tcp", 1, toPod), ...flows("tcp", 1, { ...toPod, ...other })];
+      const direct = `${DEAD} ${other.localAddress}`;
+      const ports = affected({ kind: "pod-ip", address: toPod.host, port: 8080, sources, live: [backend(11)] });
+      await request(open);
+      await apply(ports);
+      expect(await distinctReplies(tcpAndUdp(toPod))).toEqual([NOT_MASQUERADED]);
+      expect(await distinctReplies(tcpAndUdp({ ...toPod, ...other }))).toEqual([direct]);
+      expect(await request(open)).toEqual([NOT_STEERED, direct]);
+      await apply(ports, true);
+      expect(await request(open)).toEqual(["ECONNRESET", direct]);
+    });
+  });
+
   test("the table works beside that of keepConnections, and neither rewrite affects the other", async () => {
     const index = interfaceIndex(NODE_NS, "eth0");
     const hop = { addresses: [vip], interfaceIndex: index, nextNode: prefix + DEAD, ringSize: 2, isMember: true };

@@ -327,3 +327,11 @@ test("a deletion is repeated if nft could not run", async () => {
   for (let poll = 0; poll < 5; poll++) await pollAfter(5_000, { ...STILL_GONE, table: [] });
   expect(failures).toEqual(["aborted"]);
 });
+
+test("rules that were flushed from the table are back within a minute", async () => {
+  const { kernel, pollAfter } = await started();
+  await pollAfter(1_000, GONE);
+  kernel.table = "table ip berth_steering {}";
+  for (let poll = 0; poll < 12; poll++) await pollAfter(5_000);
+  expect(kernel.table).toContain(RULE);
+});

@@ -31,12 +31,13 @@ test("translated entries of both families are parsed", () => {
   ]);
 });
 
-test("an entry that was not translated leads to its own destination", () => {
-  const entry = parseConntrackEntry(PLAIN, 4);
+test("an entry that was not translated is parsed on request", () => {
+  const entry = parseConntrackEntry(PLAIN, 4, true);
   expect(entry).toMatchObject({ translatedTo: entry?.address, hasSeenReply: true });
 });
 
 test.each([
+  ["that was not translated", PLAIN],
   ["of the other family", UDP6],
   ["in TIME_WAIT", Buffer.from(hex(TCP).replace("0500010003", "0500010007"), "hex")],
   ["for SCTP", Buffer.from(hex(TCP).replaceAll("0500010006", "0500010084"), "hex")],
