@@ -55,6 +55,7 @@ describe("flags of the speaker", () => {
     ["BERTH_KEEP_CONNECTIONS", "true", "keepConnections", true],
     ["BERTH_CONNECTION_DRAIN_SECONDS", "60", "connectionDrainSeconds", 60],
     ["BERTH_ANSWER_PING", "true", "answerPing", true],
+    ["BERTH_AVOID_DEAD_NODES", "all", "avoidDeadNodes", "all"],
     ["BERTH_AVOID_DEAD_NODES", "true", "avoidDeadNodes", true],
   ])("%s=%s is read", (variable, text, flag, value) => {
     expect(read(variable === "NODE_NAME" ? [] : ["--node-name", "n1"], { [variable]: text })).toMatchObject({

@@ -59,3 +59,15 @@ test("the controller's requests are reported when they begin, and end when the s
     ]);
   }
 });
+
+test.each([
+  [true, true],
+  ["all", false],
+] as const)("with avoidDeadNodes=%s, whether headless Services' slices are left out is %s", (cachesBackends, omits) => {
+  const [api, time] = [new FakeApi(), new FakeTime()];
+  const deps = { clock: time, random: seededRandom(1), log: silentLogger, scheduler: time };
+  const ignored = { post: () => {}, onLease: () => {}, onLogLevel: () => {}, onScope: () => {} };
+  new Watches({ api, node: "n1", namespace: "berth", deps, cachesBackends, ...ignored }).start();
+  const list = api.calls.find(({ path }) => path.endsWith("endpointslices"));
+  expect(JSON.stringify(list).includes("!service.kubernetes.io/headless")).toBe(omits);
+});

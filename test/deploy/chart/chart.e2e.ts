@@ -401,6 +401,11 @@ describe("the chart", () => {
     expect(differences(objectsOf(buildRecommendedManifest()), rendered)).toEqual([]);
   });
 
+  test("speaker.avoidDeadNodes=all adds no permission to that", async () => {
+    const changes = differences(objectsOf(buildRecommendedManifest()), await render(["speaker.avoidDeadNodes=all"]));
+    expect(changes).toEqual(["speaker env.BERTH_AVOID_DEAD_NODES: all"]);
+  });
+
   test("speaker.avoidDeadNodes and speaker.keepConnections add NET_ADMIN once", async () => {
     const changes = differences(plain, await render(["speaker.avoidDeadNodes=true,speaker.keepConnections=true"]));
     expect(changes.filter((change) => change.includes("capabilities"))).toEqual([NET_ADMIN]);
