@@ -64,7 +64,7 @@ import type { LogProgress } from "./toolchain/toolchain.ts";
  */
 const LEADER_ELECTED_PROGRAMS = ["kube-controller-manager", "kube-scheduler"];
 
-interface ConnectOptions {
+export interface ConnectOptions {
   /**
    * "http" (port 8080 of the backend) or "tcp" (9000): a connection per attempt; "stream": one TCP; "udp": one flow.
    */
@@ -73,6 +73,11 @@ interface ConnectOptions {
   readonly everyMs?: number;
   /** The time limit of each attempt. Defaults to 1,000. */
   readonly timeoutMs?: number;
+  readonly method?: "GET" | "POST";
+  /** The Host header. Defaults to the target. */
+  readonly host?: string;
+  /** A process of a pod on the client's node. The client then runs in that pod's network namespace. */
+  readonly pod?: ProcessId;
 }
 
 /**
@@ -346,11 +351,12 @@ export class Lab {
     return capture;
   }
 
-  /** Starts an outside client that keeps connecting to ADDRESS:PORT (IPv6 in brackets) until it is finished. */
+  /** Starts a client that keeps connecting to ADDRESS:PORT (IPv6 in brackets) until it is finished. */
   connect(client: string, target: string, options: ConnectOptions = {}): ConnectClient {
-    const { mode = "http", everyMs = 10, timeoutMs = 1000 } = options;
+    const { mode = "http", everyMs = 10, timeoutMs = 1000, method = "GET", host = target, pod } = options;
     const flags = [`--mode=${mode}`, `--every=${everyMs}`, `--timeout=${timeoutMs}`, "--lines"];
-    return new ConnectClient(this.spawn(client, [this.toolsPath, "connect", ...flags, target]));
+    const argv = [this.toolsPath, "connect", ...flags, `--method=${method}`, `--host=${host}`, target];
+    return new ConnectClient(this.spawn(client, pod ? ["nsenter", `--target=${pod.pid}`, "--net", ...argv] : argv));
   }
 
   /** Ends the lab and removes all of it; the logs stay in logDir. */

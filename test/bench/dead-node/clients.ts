@@ -1,6 +1,6 @@
 /** Clients that send 50 requests a second, and wait 10 s for each, as a browser would. */
 import { target } from "../../e2e/berth.ts";
-import type { Lab } from "../../lab/lab.ts";
+import type { ConnectOptions, Lab } from "../../lab/lab.ts";
 import type { ConnectClient } from "../../lab/network/spawned.ts";
 
 export const REQUESTS_PER_SECOND = 50;
@@ -16,17 +16,28 @@ export class Clients {
     this.#timeoutMs = timeoutMs;
   }
 
-  connect(host: string, where: string, mode: "http" | "stream" | "udp" = "http"): ConnectClient {
-    const options = { mode, everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: this.#timeoutMs };
+  connect(
+    host: string,
+    where: string,
+    mode: "http" | "stream" | "udp" = "http",
+    more: ConnectOptions = {},
+  ): ConnectClient {
+    const options = { mode, everyMs: 1_000 / REQUESTS_PER_SECOND, timeoutMs: this.#timeoutMs, ...more };
     const client = this.#lab.connect(host, where, options);
     this.#started.push(client);
     return client;
   }
 
-  /** Opens connections or UDP flows from c1 to port 9000 of the address, until one reaches the pod on `node`. */
-  connectToPodOn(node: string, address: string, mode: "stream" | "udp"): Promise<ConnectClient> {
+  /** Opens connections or UDP flows to port 9000 of the address, until one reaches the pod on `node`. */
+  connectToPodOn(
+    node: string,
+    address: string,
+    mode: "stream" | "udp",
+    host = "c1",
+    more: ConnectOptions = {},
+  ): Promise<ConnectClient> {
     const attempt = async () => {
-      const client = this.connect("c1", target(address, 9000), mode);
+      const client = this.connect(host, target(address, 9000), mode, more);
       await client.untilOk(1);
       if (client.results.some((result) => result.node === node)) return client;
       await client.process.stop("SIGKILL");

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -23,6 +24,7 @@ const attemptsMax = 1 << 20
 
 type connector struct {
 	address string
+	request string
 	timeout time.Duration
 	mutex   sync.Mutex
 	results []result
@@ -39,13 +41,16 @@ func connect(args []string) error {
 	timeoutMs := flags.Int("timeout", 1000, "milliseconds an attempt may take")
 	duration := flags.Duration("duration", 0, "exit after this time; 0 means on SIGTERM")
 	lines := flags.Bool("lines", false, "print a line per attempt")
+	host := flags.String("host", "", "the Host header; the default is ADDRESS:PORT")
+	method := flags.String("method", "GET", "the HTTP method")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() != 1 || *everyMs < 1 || *timeoutMs < 1 {
-		return errors.New("usage: tools connect [--mode http|tcp|stream|udp] [--every MS] [--timeout MS] [--duration 10s] [--lines] ADDRESS:PORT")
+		return errors.New("usage: tools connect [--mode http|tcp|stream|udp] [--every MS] [--timeout MS] [--duration 10s] [--lines] [--host NAME] [--method POST] ADDRESS:PORT")
 	}
 	c := &connector{address: flags.Arg(0), timeout: time.Duration(*timeoutMs) * time.Millisecond, lines: *lines}
+	c.request = fmt.Sprintf("%s / HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", *method, cmp.Or(*host, c.address))
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
 	done := make(chan struct{})
@@ -159,7 +164,7 @@ func (c *connector) askHTTP(deadline time.Time) (reply answer, err error) {
 	}
 	defer conn.Close()
 	defer func() { err = onceOpen(err) }()
-	if _, err = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", c.address); err != nil {
+	if _, err = io.WriteString(conn, c.request); err != nil {
 		return reply, err
 	}
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)

@@ -21,6 +21,8 @@ func main() {
 		err = backend()
 	case "connect":
 		err = connect(os.Args[2:])
+	case "front":
+		err = front(os.Args[2:])
 	case "get":
 		err = get(os.Args[2:])
 	case "hold":
@@ -32,7 +34,7 @@ func main() {
 	case "chroot":
 		err = chroot(os.Args[2:])
 	default:
-		err = fmt.Errorf("usage: tools pause|backend|connect|get|hold|upload [flags]")
+		err = fmt.Errorf("usage: tools pause|backend|connect|front|get|hold|upload [flags]")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
