@@ -17,9 +17,9 @@
 export const DEFAULT_TESTS: Readonly<Record<string, number>> = {
   smoke: 70,
   crds: 25,
-  bgp: 50,
-  /** The only server dies with one of a Service's pods, with avoidDeadNodes and kube-proxy in iptables mode. */
-  "one-server/only-server": 65,
+  bgp: 45,
+  /** The only server dies with one of a Service's pods, with avoidDeadNodes=all and kube-proxy in iptables mode. */
+  "one-server/only-server": 70,
 };
 
 /** Run by CI for every commit, in five minutes altogether. */

@@ -12,7 +12,7 @@ export interface ServiceObject {
     readonly uid: string;
     readonly finalizers?: readonly string[];
   };
-  readonly spec: { readonly clusterIP: string };
+  readonly spec: { readonly clusterIP: string; readonly clusterIPs: readonly string[] };
   readonly status: {
     readonly loadBalancer?: { readonly ingress?: readonly Ingress[] };
     readonly conditions?: readonly ConditionObject[];
@@ -78,6 +78,7 @@ export interface PodObject {
   readonly spec: { readonly nodeName: string; readonly containers: readonly { readonly image: string }[] };
   readonly status: {
     readonly podIP?: string;
+    readonly podIPs?: readonly { readonly ip: string }[];
     readonly conditions?: readonly { readonly type: string; readonly status: string; readonly reason?: string }[];
     readonly containerStatuses?: readonly { readonly restartCount: number }[];
   };

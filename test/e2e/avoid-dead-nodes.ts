@@ -1,4 +1,5 @@
 /** Changes and observes the setting avoidDeadNodes in the lab. */
+import { readFileSync } from "node:fs";
 import { readSteeringReport, type SteeringReport } from "../../lib/model/steering.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type Berth, berthNamespace, optionalManifestPath } from "./berth.ts";
@@ -7,28 +8,30 @@ const daemonSet = ["-n", berthNamespace, "daemonset", "berth-speaker"];
 const permissions = optionalManifestPath("avoid-dead-nodes");
 
 /** Waits only for the rollout, since the setting does not work on every data plane. */
-export async function turnOnAvoidDeadNodes(berth: Berth): Promise<void> {
+export async function turnOnAvoidDeadNodes(berth: Berth, value: true | "all" = true): Promise<void> {
   await berth.kubectl("apply", "-f", permissions);
-  await berth.kubectl("patch", ...daemonSet, "--patch-file", optionalManifestPath("avoid-dead-nodes-patch"));
+  const patch = readFileSync(optionalManifestPath("avoid-dead-nodes-patch"), "utf8");
+  await berth.kubectl("patch", ...daemonSet, "--patch", patch.replace('value: "true"', `value: "${value}"`));
   await berth.ready();
 }
 
 /** Turns the setting on or off as the patch's comment says, and waits until that has taken effect on every node. */
-export async function setAvoidDeadNodes(berth: Berth, on: boolean): Promise<void> {
-  if (on) await turnOnAvoidDeadNodes(berth);
+export async function setAvoidDeadNodes(berth: Berth, value: boolean | "all"): Promise<void> {
+  if (value) await turnOnAvoidDeadNodes(berth, value);
   else if ((await berth.kubectl("get", ...daemonSet, "-o", "jsonpath={.spec}")).includes("BERTH_AVOID_DEAD_NODES")) {
     await berth.setSpeakerEnv("BERTH_AVOID_DEAD_NODES-");
     await berth.kubectl("delete", "--ignore-not-found", "-f", permissions);
   }
-  await untilAvoidDeadNodesIs(berth, on);
+  await untilAvoidDeadNodesIs(berth, value);
 }
 
-export async function untilAvoidDeadNodesIs(berth: Berth, on: boolean): Promise<void> {
+export async function untilAvoidDeadNodesIs(berth: Berth, value: boolean | "all"): Promise<void> {
   const hasTakenEffect = async () => {
     const reports = await Promise.all(berth.lab.nodes.map(({ name }) => steeringReport(berth, name)));
-    if (reports.some((report) => (report?.isWorking ?? false) !== on)) throw new Error(JSON.stringify(reports));
+    const values = reports.map((report) => report?.isWorking === true && (report.isAll ? "all" : true));
+    if (values.some((one) => one !== value)) throw new Error(JSON.stringify(reports));
   };
-  await berth.lab.eventually(`avoidDeadNodes to be ${on}`, hasTakenEffect);
+  await berth.lab.eventually(`avoidDeadNodes to be ${value}`, hasTakenEffect);
 }
 
 export async function steeringReport(berth: Berth, node: string): Promise<SteeringReport | undefined> {

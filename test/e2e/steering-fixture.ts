@@ -21,12 +21,12 @@ export class SteeringFixture {
   }
 
   /** `spec` has further fields of the Service. */
-  async build(spec: object = {}): Promise<void> {
+  async build(spec: object = {}, setting: true | "all" = true): Promise<void> {
     const { lab, berth, tenant } = this.#fixture;
     const nodes = lab.nodes.map(({ name }) => name);
     const web = tenant.serviceManifest("web", undefined, { families: "RequireDualStack", spec });
     await berth.apply(pool("default", ["10.99.0.200/31", "fd99::200/127"]), web);
-    await Promise.all([tenant.deploy("web", nodes, { cpu: "250m" }), setAvoidDeadNodes(berth, true)]);
+    await Promise.all([tenant.deploy("web", nodes, { cpu: "250m" }), setAvoidDeadNodes(berth, setting)]);
     this.addresses = await tenant.addresses("web", 2);
   }
 

@@ -1,7 +1,7 @@
 /** Helpers that create, change and observe Services and pools in one namespace, as a user would. */
 import type { Lab } from "../lab/lab.ts";
 import { Spawned } from "../lab/network/spawned.ts";
-import type { ConditionObject } from "./api-objects.ts";
+import { type ConditionObject, isPodReady, type PodObject } from "./api-objects.ts";
 import { type Berth, target } from "./berth.ts";
 import { type BackendOptions, backend, type ServiceOptions, service } from "./manifests.ts";
 
@@ -40,6 +40,15 @@ export class Tenant {
   /** Deploys "web" on n2 and "other" on n3. */
   async deployBackends(): Promise<void> {
     await Promise.all([this.deploy("web", ["n2"]), this.deploy("other", ["n3"])]);
+  }
+
+  /** Returns the name, the IPs and a process of the app's pod on the node. Throws if there is none. */
+  async podOn(node: string, app: string) {
+    const path = `/api/v1/namespaces/${this.ns}/pods?labelSelector=app%3D${app}&fieldSelector=spec.nodeName%3D${node}`;
+    const pod = (await this.#lab.get<{ items: PodObject[] }>(path)).items.find(isPodReady);
+    const [process] = pod ? await this.#lab.processesOf({ node, namespace: this.ns, pod: pod.metadata.name }) : [];
+    if (pod === undefined || process === undefined) throw new Error(`${app} has no ready pod on ${node}`);
+    return { name: pod.metadata.name, ips: pod.status.podIPs?.map(({ ip }) => ip) ?? [], process };
   }
 
   address(name: string): Promise<string> {
