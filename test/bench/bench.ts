@@ -3,15 +3,16 @@
  * prints one JSON object per line on standard output, and progress on standard error.
  *
  * The responder and the bursts are measured first, in their own network namespaces. The other figures share one lab,
- * which is started and stopped for them, except that the `dead-node/`, `incident/`, `connections/`, `lan/`, `flash`,
- * BGP and `versus/` figures have their own. A soak test lasts as long as its name says, so it runs only when it is
- * named exactly.
+ * which is started and stopped for them, except that the `dead-node/`, `application/`, `incident/`, `connections/`,
+ * `lan/`, `flash`, BGP and `versus/` figures have their own. A soak test lasts as long as its name says, so it runs only
+ * when it is named exactly.
  */
 import { BerthError } from "../../lib/runtime/errors.ts";
 import { buildImage, runMain } from "../lab/host/main.ts";
 import { missingForLab, refuseIfMissing } from "../lab/prerequisites.ts";
 import { measureAllocation, type OtherPools } from "./allocate.ts";
 import { apiServerDeathNames, measureApiServerDeath } from "./api-server-death.ts";
+import { applicationNames, measureApplication } from "./application/measure.ts";
 import { bgpNames, measureBgp } from "./bgp/measure.ts";
 import { measureBurst } from "./burst/measure.ts";
 import { burstNames } from "./burst/plan.ts";
@@ -54,6 +55,7 @@ const allNames: readonly string[] = [
   ...memoryScaleNames,
   ...figures.map(({ name }) => name),
   ...deadNodeNames,
+  ...applicationNames,
   ...incidentNames,
   ...apiServerDeathNames,
   ...connectionsNames,
@@ -96,6 +98,7 @@ async function main(only: string): Promise<void> {
   const wanted = figures.filter(({ name }) => chosen.has(name));
   if (wanted.length > 0 || chosen.has(START)) await measureInLab(wanted, chosen.has(START));
   await measureDeadNodeRows(chosen);
+  await measureApplication(chosen);
   await measureIncidents(chosen);
   await measureApiServerDeath(chosen);
   await measureConnections(chosen);

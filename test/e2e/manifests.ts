@@ -109,6 +109,24 @@ export function backend(
   };
 }
 
+/** Runs the container on every node. `podSpec` has further fields. An update replaces all pods at once. */
+export function daemonSet(name: string, namespace: string, container: object, podSpec: object = {}): object {
+  const labels = { app: name };
+  const defaults = { name, imagePullPolicy: "Never", env: POD_IDENTITY, resources: { requests: { cpu: "200m" } } };
+  const containers = [{ ...defaults, ...container }];
+  const spec = { terminationGracePeriodSeconds: 1, tolerations: [{ operator: "Exists" }], containers, ...podSpec };
+  return {
+    apiVersion: "apps/v1",
+    kind: "DaemonSet",
+    metadata: { name, namespace },
+    spec: {
+      selector: { matchLabels: labels },
+      updateStrategy: { rollingUpdate: { maxUnavailable: "100%" } },
+      template: { metadata: { labels }, spec },
+    },
+  };
+}
+
 export function pool(name: string, addresses: readonly string[], spec: object = {}): object {
   return {
     apiVersion: "berth.dev/v1alpha1",

@@ -3,8 +3,8 @@
  * - BERTH_LAB=keep uses the lab from `make lab-up`. Run jest with a --testMatch that selects `*.e2e.ts`.
  * - BERTH_LAB_ROWS=cable,split selects rows of the fault matrix, by name or prefix.
  * - BERTH_LAB_NETWORK is flannel, or cilium, which first compiles for 20 minutes.
- * - BERTH_LAB_PROXY=iptables changes kube-proxy's mode. The `dead-node/` benchmarks, except `500-services`, follow this
- *   and the previous variable too.
+ * - BERTH_LAB_PROXY=iptables changes kube-proxy's mode. The `application/` and `dead-node/` benchmarks, except
+ *   `500-services`, follow this and the previous variable too.
  * - BERTH_LAB_SERVERS, 1 or 3, runs the control plane on that many nodes. `only-server` and some rows of the fault
  *   matrix need it, and most other tests need the default.
  * - BERTH_LAB_DATASTORE=kine uses kine on SQLite, as k3s does, also for `make lab-up`. It first compiles for three

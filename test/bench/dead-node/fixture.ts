@@ -18,7 +18,7 @@ const ns = "dead-node";
 /** A speaker that was disconnected lists everything again, and cannot take an address until it has finished. */
 const RELIST_MS = 3_000;
 /** After a longer outage, the victim's watches back off. */
-const WATCHES_SURVIVE_MS = 20_000;
+export const WATCHES_SURVIVE_MS = 20_000;
 /** The status is checked this long before the node returns, so that the check's ARP requests cannot help a client. */
 const STATUS_CHECK_MS = 4_000;
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };

@@ -30,9 +30,9 @@ export const LONG_OUTAGE_MS = 150_000;
 /** Kubernetes marks a Node as not ready after about 50 s. */
 export const UNAIDED_OUTAGE_MS = 90_000;
 /** Lets the failure detectors start to probe a new holder. */
-const WARM_UP_MS = 1_500;
+export const WARM_UP_MS = 1_500;
 /** How long requests go on once the returned node's pod serves. */
-const AFTER_RETURN_MS = 3_000;
+export const AFTER_RETURN_MS = 3_000;
 const WAIT = { timeoutMs: 120_000, everyMs: 200 };
 
 interface Outage<Name extends string> {
@@ -63,7 +63,7 @@ interface OutageResult<Name extends string> {
   readonly errorsAfterReturn: readonly string[];
 }
 
-function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: number): Promise<true> {
+export function untilSucceeding(lab: Lab, clients: readonly ConnectClient[], forMs: number): Promise<true> {
   const probe = () => clients.every(({ results }) => successStreakMs(results) >= forMs) || undefined;
   return lab.waitFor(`requests to succeed for ${forMs} ms`, probe, WAIT);
 }
@@ -98,7 +98,10 @@ export async function pullAndTime(lab: Lab, node: string): Promise<Omit<FaultTim
   return { beforeMs, afterMs: Date.now() };
 }
 
-async function disconnect(lab: Lab, { victim, downMs, fault = {} }: Outage<never>): Promise<FaultTimes> {
+export async function disconnect(
+  lab: Lab,
+  { victim, downMs, fault = {} }: Pick<Outage<never>, "victim" | "downMs" | "fault">,
+): Promise<FaultTimes> {
   try {
     await fault.beforePull?.();
     // Varies the phase of the probes and Lease renewals.

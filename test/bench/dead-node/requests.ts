@@ -52,6 +52,12 @@ export function countFailures(
   };
 }
 
+/** From the fault to the start of the last slow request before the node's return, or 0. It may have failed. */
+export function lastSlowStartMs(results: readonly ConnectResult[], { beforeMs, returnMs }: FaultTimes): number {
+  const slow = results.filter(({ startMs, latencyMs }) => latencyMs > SLOW_MS && startMs < returnMs);
+  return Math.max(0, ...slow.map(({ startMs }) => startMs - beforeMs));
+}
+
 /** The time between the starts of the first and the last request that succeeded after the last failed one. */
 export function successStreakMs(results: readonly ConnectResult[]): number {
   const lastFailedMs = Math.max(...results.filter(({ ok }) => !ok).map(({ startMs }) => startMs));

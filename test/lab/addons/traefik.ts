@@ -4,6 +4,7 @@ import { sourceDir } from "../paths.ts";
 import { goDependency, progressLogger, traefikArchive } from "../toolchain/toolchain.ts";
 
 const directory = join(sourceDir, "go", "traefik");
+export const traefikManifest = join(directory, "install.yaml");
 
 export interface Traefik {
   /** An archive for loadImage. */
@@ -20,6 +21,6 @@ export async function prepareTraefik(): Promise<Traefik> {
   return {
     image,
     gatewayCrds: join(gatewayApi.path, "config/crd/standard"),
-    manifest: join(directory, "install.yaml"),
+    manifest: traefikManifest,
   };
 }

@@ -3,7 +3,7 @@
  *
  * The lab uses its cache, or else the first source that works: the official download, conda-forge, or compiling. The
  * official download needs BERTH_KUBERNETES_URL, which make sets and `none` skips, and a checksum in official.ts.
- * conda-forge needs micromamba on the PATH. Helm 4 and Traefik come from conda-forge or are compiled. Helm 3 and
+ * conda-forge needs micromamba on the PATH. Helm 4 and Traefik come from conda-forge or are compiled. Helm 3, CoreDNS and
  * actionlint come only from conda-forge.
  */
 import { existsSync } from "node:fs";
