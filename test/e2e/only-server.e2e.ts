@@ -83,21 +83,24 @@ test("the live nodes have rules only while the server is dead", async () => {
   await clients.stop(both.flatMap(({ requests }) => Object.values(requests)));
 });
 
-function expectNoNewFailure({ failed, failedInFlight, failedAfterReturn, slow }: Failures): void {
+function expectNoNewFailure({ failed, failedInFlight, failedAfterReturn }: Failures): void {
   expect({ failed, failedAfterReturn }).toEqual({ failed: failedInFlight, failedAfterReturn: 0 });
-  expect(slow).toBeGreaterThan(0);
 }
 
 /** Expects that both live pods served the requests of the outage, and returns the client IPs that the one on n3 saw. */
 function expectSteered({ results }: ConnectClient) {
   expectNoNewFailure(countFailures(results, times));
+  expect(results.some(({ node, startMs }) => node === "n1" && startMs < times.beforeMs)).toBe(true);
   const during = results.filter(({ startMs }) => startMs > times.afterMs && startMs < times.returnMs);
   expect(new Set(during.map(({ node }) => node))).toEqual(new Set(["n2", "n3"]));
   return [...new Set(during.filter(({ node }) => node === "n3").map(({ seenClient }) => seenClient))];
 }
 
 test("no new request to the addresses fails", () => {
-  for (const failures of outsideFailures) expectNoNewFailure(failures);
+  for (const failures of outsideFailures) {
+    expectNoNewFailure(failures);
+    expect(failures.slow).toBeGreaterThan(0);
+  }
 });
 
 describe.each(["IPv4", "IPv6"] as const)("%s", (family) => {
