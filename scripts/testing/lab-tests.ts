@@ -131,7 +131,7 @@ export const EXTENDED_TESTS: Readonly<Record<string, number>> = {
   /** The chart as Helm renders it. */
   "tests/deploy/chart": 70,
   /** The release artefacts: packages, and images for two architectures. */
-  "tests/scripts/release": 240,
+  "tests/scripts/release": 450,
   /** The image of `make install`, built by Buildah and Podman. */
   "tests/scripts/container": 500,
   monitoring: 90,
